@@ -29,7 +29,7 @@ struct delete_request {
     /* With DELETE_READINGS, the filter is a topic, and the earlier names of its series are covered,
      * too. */
     struct wall since;
-    struct str  field; /* of at most FIELD_PATH_BYTES_MAX, without a zero byte */
+    struct str  field; /* a field's path, without a zero byte */
 };
 
 struct delete_result {

@@ -28,8 +28,8 @@ enum inquiry_kind {
     INQUIRY_REFUSALS,
     INQUIRY_KICK,
     INQUIRY_END,
-    INQUIRY_DELETION, /* `text` and the only row are those of server_preview_deletion() */
-    INQUIRY_UNDO,     /* likewise, of server_check_undo() */
+    INQUIRY_DELETION, /* `text` is a record's body, and the only row is a layer's preview */
+    INQUIRY_UNDO,     /* likewise, for an undo */
 };
 enum inquiry_flag {
     INQUIRY_ALL   = 1, /* ask all members, and not only this broker */

@@ -84,6 +84,7 @@ const struct layer history_layer = {
     .on_record        = renaming_on_record,
     .frame_prefix     = STATISTICS_FRAME,
     .on_frame         = statistician_on_frame,
+    .deletions        = &history_deletions,
     .stop_threads     = statistician_stop,
     .close            = free_state,
     .find_unreadiness = server_history_problem,

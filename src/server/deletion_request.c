@@ -38,22 +38,6 @@ deletion_fits(const struct deletions *set, const struct record *r)
 }
 
 bool
-deletion_removals_fit(const struct deletions *set, const struct record *rows, uint32_t count)
-{
-    struct buf        replaced = {0};
-    struct deletions *grown    = deletions_add(set, rows, count, &replaced);
-    size_t            bytes    = 0;
-    for (uint32_t i = 0; i < grown->count; i++)
-        bytes += grown->at[i].kind == DELETE_READINGS ? deletion_bytes(&grown->at[i]) : 0;
-    bool fits =
-        (grown->removal_count <= READING_REMOVALS_MAX && bytes <= READING_REMOVALS_BYTES_MAX) ||
-        (set && grown->count <= set->count);
-    blob_drop(grown);
-    buf_fini(&replaced);
-    return fits;
-}
-
-bool
 deletion_make_retirement(const struct server *s, uint32_t kept, char key[DELETION_KEY_BYTES],
                          struct buf *body, struct record *out)
 {

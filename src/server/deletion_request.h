@@ -15,8 +15,6 @@ uint32_t deletion_merge_ids(const struct delete_request *r, const struct deletio
                             struct mark ids[MERGED_IDS_MAX]);
 /* Returns false if the deletion in `r` would make the set grow beyond its limits. */
 bool deletion_fits(const struct deletions *set, const struct record *r);
-/* Does the same for some removals of readings. */
-bool deletion_removals_fit(const struct deletions *set, const struct record *rows, uint32_t count);
 /* Returns false unless the broker has more than `kept` deletions, or DELETIONS_KEPT_BYTES.
  * Otherwise it sets *out to the record of a retirement, as deletion_record() does.  Call it only
  * when all members have erased the messages of all deletions. */

@@ -1,17 +1,25 @@
-/* deleted.c - tells what a deletion would remove from the statistics, for a dry run or an undo. */
+/* deleted.c - the history's part in deletions (front/layer_deletions.h). */
 #include "history/server/statistician_private.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/types/types_text.h"
 #include "front/deletions.h"
+#include "front/inquiry.h"
+#include "front/layer_deletions.h"
 #include "front/render.h"
+#include "front/users.h"
+#include "history/server/renames.h"
 #include "history/server/statistics.h"
+#include "history/server/undo.h"
 #include "history/store/footprint.h"
+#include "io/entropy.h"
 
 #define UNREADABLE "{\"problem\":\"its statistics cannot be read now; see 'hearsay status'\"}"
 
 enum { REPAIR_WAIT_MS = 10000 };
+
+/* ---- what a deletion would remove from the statistics, for a dry run or an undo ---- */
 
 struct preview_job {
     struct statistics_job job;
@@ -104,9 +112,10 @@ on_previewed(struct statistics_job *job, struct server *s)
     mem_free(j);
 }
 
+/* docs/operation/DELETE.md describes the object of a dry run.  That of an undo has the members of
+ * struct undo_check. */
 static void
-start_job(struct server *s, struct str                                             body,
-          void (*run)(struct statistics_job *, struct statistics *), preview_done *done, void *ctx)
+start_preview(struct server *s, const struct inquiry *q, preview_done *done, void *ctx)
 {
     struct statistician *x = s->statistician;
     if (!x || !x->statistics) {
@@ -117,14 +126,15 @@ start_job(struct server *s, struct str                                          
         done(s, ctx, STR("{\"problem\":\"its statistics are busy; try again\"}"));
         return;
     }
-    struct deletions *set = deletions_parse(body);
+    struct deletions *set = deletions_parse(q->text);
     if (!set || (set->id_count > DELETE_IDS_MAX && set->at->kind != DELETE_UNDO)) {
         blob_drop(set);
         done(s, ctx, STR("{\"problem\":\"that broker does not know such deletions; upgrade it\"}"));
         return;
     }
     struct preview_job *j = mem_new(sizeof *j);
-    j->job                = (struct statistics_job){.run = run, .done = on_previewed};
+    j->job.run            = q->kind == INQUIRY_UNDO ? run_check : run_preview;
+    j->job.done           = on_previewed;
     j->set                = set;
     j->done               = done;
     j->ctx                = ctx;
@@ -133,14 +143,89 @@ start_job(struct server *s, struct str                                          
     statistician_submit_after_batches(s, &j->job);
 }
 
-void
-server_preview_deletion(struct server *s, struct str body, preview_done *done, void *ctx)
+/* ---- requests ---- */
+
+static void
+add_heads(struct delete_job *j)
 {
-    start_job(s, body, run_preview, done, ctx);
+    const struct ids *seen = statistician_seen(j->server); /* readings outlive their streams */
+    for (size_t i = 0; i < seen->count; i++)
+        delete_job_add_head(j, (struct mark){seen->at[i].stream, seen->at[i].last});
+    /* Statistics may have outlived the whole log, and a deletion needs at least one head. */
+    if (j->heads.n == 0 && server_statistics_report(j->server).state)
+        delete_job_add_head(j, (struct mark){j->id, 1});
 }
 
-void
-server_check_undo(struct server *s, struct str body, preview_done *done, void *ctx)
+static bool
+removals_fit(const struct deletions *set, const struct record *rows, uint32_t count)
 {
-    start_job(s, body, run_check, done, ctx);
+    struct buf        replaced = {0};
+    struct deletions *grown    = deletions_add(set, rows, count, &replaced);
+    size_t            bytes    = 0;
+    for (uint32_t i = 0; i < grown->count; i++)
+        bytes += grown->at[i].kind == DELETE_READINGS ? deletion_bytes(&grown->at[i]) : 0;
+    bool fits =
+        (grown->removal_count <= READING_REMOVALS_MAX && bytes <= READING_REMOVALS_BYTES_MAX) ||
+        (set && grown->count <= set->count);
+    blob_drop(grown);
+    buf_fini(&replaced);
+    return fits;
 }
+
+static void
+store_removals(struct delete_job *j, const struct record *rows, uint32_t count)
+{
+    const struct str user = conn_caller_name(delete_job_conn(j));
+    if (count == 0 || !removals_fit(server_deletions(j->server), rows, count)) {
+        delete_job_finish(j, ERR_LIMIT);
+    } else if (j->request.is_dry_run) {
+        for (uint32_t i = 0; i < count; i++)
+            buf_sayf(&j->body, "%.*s%c", STR_ARG(rows[i].body), '\0');
+        j->result.question = buf_str(&j->body);
+        delete_job_finish(j, ERR_OK);
+    } else {
+        tracef(TRACE_INFO, "%.*s removes readings with the record %.*s", STR_ARG(user),
+               STR_ARG(rows->key));
+        deleting_store_rows(j->server, rows, count);
+    }
+}
+
+/* Each name that the series has had gets a removal of its own, and one commit stores them all.  A
+ * preview ignores the heads, so a dry run sends only one. */
+static void
+make_removals(struct delete_job *j, struct deletion d)
+{
+    const struct delete_request *r                      = &j->request;
+    struct series_part           part[REMOVALS_AT_ONCE] = {
+                  {{r->filter, r->field}, {r->since.ms, r->before.ms}}};
+    struct record rows[REMOVALS_AT_ONCE];
+    struct buf    body[REMOVALS_AT_ONCE] = {0};
+    char          key[REMOVALS_AT_ONCE][DELETION_KEY_BYTES];
+    uint32_t      count = renames_find_parts(server_renames(j->server), part, REMOVALS_AT_ONCE);
+    d.mark_count        = r->is_dry_run ? 1 : d.mark_count;
+    for (uint32_t i = 0; i < count; i++) {
+        d.id           = i == 0 ? j->id : entropy_u64() >> 1 | 1;
+        d.filter       = part[i].name.topic;
+        d.field        = part[i].name.field;
+        d.since.ms     = part[i].times.from;
+        d.before.ms    = part[i].times.until;
+        rows[i]        = deletion_record(&d, key[i], &body[i]);
+        rows[i].origin = server_origin(j->server);
+    }
+    store_removals(j, rows, count);
+    for (uint32_t i = 0; i < count; i++)
+        buf_fini(&body[i]);
+}
+
+const struct layer_deletions history_deletions = {
+    .add_heads       = add_heads,
+    .remove_readings = make_removals,
+    .check_ids       = undo_begin,
+    .is_asking       = undo_is_asking,
+    .free_check      = undo_free,
+    .preview         = start_preview,
+    .finished        = statistician_finished,
+    .finish_soon     = statistician_commit_soon,
+    .has_noted       = statistician_has_noted,
+    .has_erased      = statistician_has_erased,
+};

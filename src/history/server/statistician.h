@@ -13,7 +13,7 @@
  *     warnings.c       tells of lowered limits and of damage
  *     querying.c       runs the slices of queries
  *     requests.c       lists and imports for clients
- *     deleted.c        previews deletions
+ *     deleted.c        takes part in deletions
  *     history.c        delays readiness until the peers' readings are here
  *     fetching.c       exchanges readings with the peers
  *     filling.c        exchanges bare rows, also with version 0.3.0
@@ -30,6 +30,8 @@ struct server;
 struct statistics_query;
 
 #define STATISTICS_FRAME "% " /* the text of each of their GROUP frames begins with this */
+
+extern const struct layer_deletions history_deletions;
 
 /* If broker.db is a backup that was copied by hand, moves its statistics into their own file.  Call
  * it before the store opens. */

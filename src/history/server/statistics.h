@@ -1,6 +1,6 @@
 /* statistics.h - what the fronts can ask of a broker's statistics (docs/reference/STATISTICS.md).
  *
- * A series reads them through front/range.h. */
+ * A series reads them through series_source.h. */
 #ifndef FRONT_STATISTICS_H
 #define FRONT_STATISTICS_H
 
@@ -84,13 +84,5 @@ MUST_USE enum err server_import_rows(struct conn *c, struct str page, import_don
  * or with `is_last` finishes it. */
 MUST_USE enum err server_import_points(struct conn *c, struct str page, struct mark import,
                                        bool is_last, import_done *done);
-
-/* Finds what a deletion would remove from this broker's statistics.  `body` is that of its record.
- * `done` is called once, perhaps at once, with a borrowed JSON object (docs/operation/DELETE.md),
- * or with an empty text if the deletion does not concern the statistics. */
-typedef void preview_done(struct server *s, void *ctx, struct str object);
-void server_preview_deletion(struct server *s, struct str body, preview_done *done, void *ctx);
-/* Does the same for an undo, with the members of struct undo_check (footprint.h). */
-void server_check_undo(struct server *s, struct str body, preview_done *done, void *ctx);
 
 #endif

@@ -30,7 +30,11 @@ enum round {
     ROUND_LAST,
 };
 
-struct undo_steps {
+struct undo {
+    struct delete_job *job;
+    struct buf         body[FURTHER_RECORDS_MAX]; /* of the job's further records */
+    struct buf known_ids; /* a struct mark for each of the request's ids that a record has */
+
     struct record_set *records;
     uint32_t           next_row;
     bool              *is_chosen; /* for each row */
@@ -79,14 +83,14 @@ static inquiry_done on_answers;
 static void
 ask_brokers(struct undo *u)
 {
-    struct conn *c    = pool_find(&u->server->conns.pool, u->conn);
+    struct conn *c    = pool_find(&u->job->server->conns.pool, u->job->conn);
     struct buf   text = {0};
-    write_body(&u->steps->asked, &text);
+    write_body(&u->asked, &text);
     const struct inquiry q = {.kind  = INQUIRY_UNDO,
-                              .flags = u->steps->round == ROUND_HERE ? 0 : INQUIRY_ALL,
+                              .flags = u->round == ROUND_HERE ? 0 : INQUIRY_ALL,
                               .text  = buf_str(&text)};
     if (!c || server_inquire(c, &q, on_answers) != ERR_OK)
-        u->done(u, ERR_BUSY);
+        delete_job_finish(u->job, ERR_BUSY);
     buf_fini(&text);
 }
 
@@ -95,36 +99,40 @@ ask_brokers(struct undo *u)
 static void
 continue_undo(struct undo *u)
 {
-    struct undo_steps *x = u->steps;
-    struct mark        import, id;
-    clear_pages(&x->asked);
-    for (; x->next_row < x->records->rows && count_ids(&x->asked.ids) < QUESTION_IDS &&
-           x->asked.footprint.n < QUESTION_BYTES;
-         x->next_row++) {
-        const struct record *r = &x->records->row[x->next_row];
-        if (x->is_chosen[x->next_row] && import_records_read_page(r, &import, &id) &&
-            !deletions_undo(server_deletions(u->server), id)) {
-            add_id(&x->asked.ids, id);
-            CHECK(buf_add(&x->asked.footprint, r->body) == ERR_OK);
+    struct mark import, id;
+    clear_pages(&u->asked);
+    for (; u->next_row < u->records->rows && count_ids(&u->asked.ids) < QUESTION_IDS &&
+           u->asked.footprint.n < QUESTION_BYTES;
+         u->next_row++) {
+        const struct record *r = &u->records->row[u->next_row];
+        if (u->is_chosen[u->next_row] && import_records_read_page(r, &import, &id) &&
+            !deletions_undo(server_deletions(u->job->server), id)) {
+            add_id(&u->asked.ids, id);
+            CHECK(buf_add(&u->asked.footprint, r->body) == ERR_OK);
         }
     }
-    if (x->checked.ids.n > 0 && (x->asked.ids.n == 0 || count_ids(&x->checked.ids) >= RECORD_IDS ||
-                                 x->checked.footprint.n >= RECORD_BYTES)) {
-        if (u->body_count == UNDO_RECORDS_MAX) {
-            u->done(u, ERR_LIMIT);
+    if (u->checked.ids.n > 0 && (u->asked.ids.n == 0 || count_ids(&u->checked.ids) >= RECORD_IDS ||
+                                 u->checked.footprint.n >= RECORD_BYTES)) {
+        if (u->job->further_count == FURTHER_RECORDS_MAX) {
+            delete_job_finish(u->job, ERR_LIMIT);
             return;
         }
-        write_body(&x->checked, &u->body[u->body_count++]);
-        clear_pages(&x->checked);
+        write_body(&u->checked, &u->body[u->job->further_count++]);
+        clear_pages(&u->checked);
     }
-    x->round = ROUND_FINDING;
-    if (x->asked.ids.n > 0)
+    u->round = ROUND_FINDING;
+    if (u->asked.ids.n > 0) {
         ask_brokers(u);
-    else
-        u->done(u, ERR_OK);
+    } else if (delete_job_conn(u->job)) {
+        u->job->result.is_undo = u->job->further_count > 0;
+        CHECK(u->known_ids.n == 0 || buf_add(&u->job->heads, buf_str(&u->known_ids)) == ERR_OK);
+        delete_job_continue(u->job);
+    } else {
+        delete_job_finish(u->job, ERR_OK);
+    }
 }
 
-/* The sum of the answers of server_check_undo(). */
+/* The sum of the answers to an INQUIRY_UNDO. */
 struct answers {
     uint64_t   needed_count, rebuilt_count; /* of readings; both are the most at one broker */
     bool       has_replaced, has_unlocated, has_problem; /* the last is only about this broker */
@@ -170,9 +178,9 @@ add_answer(struct answers *v, const struct inquired_broker *b)
 static enum err
 judge_answers(const struct undo *u, const struct answers *v)
 {
-    if (u->steps->asked.footprint.n == 0)
+    if (u->asked.footprint.n == 0)
         return ERR_OK;
-    if (server_find_older_member(u->server, deletion_first_release(DELETE_UNDO)))
+    if (server_find_older_member(u->job->server, deletion_first_release(DELETE_UNDO)))
         return ERR_STALE;
     if (v->has_replaced)
         return ERR_INVALID;
@@ -181,34 +189,42 @@ judge_answers(const struct undo *u, const struct answers *v)
     return v->has_problem ? ERR_BUSY : ERR_OK;
 }
 
+static struct undo *
+find_undo(struct conn *c)
+{
+    struct delete_job **j = c->server->embedded->deleting.jobs;
+    while (!*j || (*j)->conn != pool_handle(c) || !(*j)->check || !undo_is_asking(*j))
+        j++;
+    return (*j)->check;
+}
+
 static void
 on_answers(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
            uint32_t count)
 {
-    struct undo       *u = delete_request_find_undo(c);
-    struct undo_steps *x = u->steps;
-    struct answers     v = {0};
+    struct undo   *u = find_undo(c);
+    struct answers v = {0};
     (void)q;
     for (uint32_t i = 0; i < count; i++)
         add_answer(&v, &broker[i]);
     const bool asks_again =
-        (x->round != ROUND_LAST && v.found.n > 0) || (x->round == ROUND_HERE && v.has_unlocated);
-    if (asks_again && x->round == ROUND_FINDING)
-        CHECK(buf_add(&x->asked.footprint, buf_str(&v.found)) == ERR_OK);
+        (u->round != ROUND_LAST && v.found.n > 0) || (u->round == ROUND_HERE && v.has_unlocated);
+    if (asks_again && u->round == ROUND_FINDING)
+        CHECK(buf_add(&u->asked.footprint, buf_str(&v.found)) == ERR_OK);
     buf_fini(&v.found);
     if (asks_again) {
-        x->round++;
+        u->round++;
         ask_brokers(u);
         return;
     }
     const enum err e = judge_answers(u, &v);
     if (e != ERR_OK) {
-        u->done(u, e);
+        delete_job_finish(u->job, e);
         return;
     }
-    if (x->asked.footprint.n > 0)
-        CHECK(buf_add(&x->checked.ids, buf_str(&x->asked.ids)) == ERR_OK &&
-              buf_add(&x->checked.footprint, buf_str(&x->asked.footprint)) == ERR_OK);
+    if (u->asked.footprint.n > 0)
+        CHECK(buf_add(&u->checked.ids, buf_str(&u->asked.ids)) == ERR_OK &&
+              buf_add(&u->checked.footprint, buf_str(&u->asked.footprint)) == ERR_OK);
     continue_undo(u);
 }
 
@@ -222,16 +238,16 @@ are_equal(struct mark a, struct mark b)
 
 /* Returns false if no record has the id. */
 static bool
-choose_pages(struct undo_steps *x, struct mark wanted)
+choose_pages(struct undo *u, struct mark wanted)
 {
     bool        is_import = false, is_page = false;
     struct mark import, id;
-    for (uint32_t i = 0; i < x->records->rows; i++) {
-        const struct record *r = &x->records->row[i];
+    for (uint32_t i = 0; i < u->records->rows; i++) {
+        const struct record *r = &u->records->row[i];
         is_import |= import_records_read_head(r, &import) && are_equal(import, wanted);
         if (import_records_read_page(r, &import, &id) &&
             (is_import ? are_equal(import, wanted) : are_equal(id, wanted)))
-            x->is_chosen[i] = is_page = true;
+            u->is_chosen[i] = is_page = true;
     }
     return is_import || is_page;
 }
@@ -241,46 +257,50 @@ on_records(void *ctx, const struct record_set *records)
 {
     struct undo *u = ctx;
     if (!records) {
-        u->done(u, ERR_IO);
+        delete_job_finish(u->job, ERR_IO);
         return;
     }
-    struct undo_steps *x = u->steps = mem_new(sizeof *x);
-    x->records                      = record_set_copy(records);
-    x->is_chosen                    = mem_new((records->rows + 1) * sizeof *x->is_chosen);
-    for (const struct mark *id = u->request->ids; id < u->request->ids + u->request->id_count; id++)
-        if (choose_pages(x, *id))
+    u->records   = record_set_copy(records);
+    u->is_chosen = mem_new((records->rows + 1) * sizeof *u->is_chosen);
+
+    const struct delete_request *request = &u->job->request;
+    for (const struct mark *id = request->ids; id < request->ids + request->id_count; id++)
+        if (choose_pages(u, *id))
             add_id(&u->known_ids, *id);
-        else if (!deletions_undo(server_deletions(u->server), *id))
-            add_id(&x->asked.ids, *id);
-    if (x->asked.ids.n > 0)
+        else if (!deletions_undo(server_deletions(u->job->server), *id))
+            add_id(&u->asked.ids, *id);
+    if (u->asked.ids.n > 0)
         ask_brokers(u);
     else
         continue_undo(u);
 }
 
 void
-undo_begin(struct undo *u)
+undo_begin(struct delete_job *j)
 {
-    server_read_records(u->server, STR(IMPORT_RECORDS), on_records, u);
+    struct undo *u  = mem_new(sizeof *u);
+    u->job          = j;
+    j->check        = u;
+    j->further_body = u->body;
+    server_read_records(j->server, STR(IMPORT_RECORDS), on_records, u);
 }
 
 bool
-undo_is_asking(const struct undo *u)
+undo_is_asking(const struct delete_job *j)
 {
-    return u->steps && u->steps->asked.ids.n > 0;
+    return ((const struct undo *)j->check)->asked.ids.n > 0;
 }
 
 void
-undo_fini(struct undo *u)
+undo_free(struct delete_job *j)
 {
-    for (uint32_t i = 0; i < u->body_count; i++)
+    struct undo *u = j->check;
+    for (uint32_t i = 0; i < j->further_count; i++)
         buf_fini(&u->body[i]);
     buf_fini(&u->known_ids);
-    if (!u->steps)
-        return;
-    blob_drop(u->steps->records);
-    clear_pages(&u->steps->asked);
-    clear_pages(&u->steps->checked);
-    mem_free(u->steps->is_chosen);
-    mem_free(u->steps);
+    blob_drop(u->records);
+    clear_pages(&u->asked);
+    clear_pages(&u->checked);
+    mem_free(u->is_chosen);
+    mem_free(u);
 }

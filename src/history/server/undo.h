@@ -11,36 +11,13 @@
 #ifndef SERVER_EMBEDDED_UNDO_H
 #define SERVER_EMBEDDED_UNDO_H
 
-#include "front/deletions.h"
+#include "server/embedded/delete_request.h"
 
-enum { UNDO_RECORDS_MAX = 64 }; /* of about 512 KiB each */
-
-struct undo {
-    struct server               *server;
-    uint64_t                     conn; /* a handle of the pool */
-    const struct delete_request *request;
-    /* Is called once, unless the connection closes first, with one of the errors of struct
-     * delete_result.  After OK, the members below are set. */
-    void (*done)(struct undo *u, enum err err);
-
-    /* The bodies of the records of the kind DELETE_UNDO; none if no id belongs to an import. */
-    struct buf body[UNDO_RECORDS_MAX];
-    uint32_t   body_count;
-    struct buf known_ids; /* a struct mark for each of the request's ids that a record has */
-
-    struct undo_steps *steps; /* private */
-};
-
-/* Zero the struct, and set its first four members. */
-void undo_begin(struct undo *u);
+/* Continues or finishes the job later, unless its connection closes first.  The job gets further
+ * records of the kind DELETE_UNDO if one of its ids belongs to an import. */
+void undo_begin(struct delete_job *j);
 /* Returns true while the undo waits for other brokers, and may be freed. */
-bool undo_is_asking(const struct undo *u);
-/* Accepts a zeroed struct. */
-void undo_fini(struct undo *u);
-
-/* ---- delete_request.c ---- */
-
-/* Returns the undo of the connection's request. */
-struct undo *delete_request_find_undo(struct conn *c);
+bool undo_is_asking(const struct delete_job *j);
+void undo_free(struct delete_job *j);
 
 #endif

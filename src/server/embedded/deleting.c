@@ -3,11 +3,11 @@
 #include "base/blob.h"
 #include "core/broker_deletions.h"
 #include "core/types/vector.h"
+#include "front/layer_deletions.h"
 #include "io/entropy.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
 #include "server/embedded/embedded.h"
-#include "history/server/statistician.h"
 
 enum { ROWS_MAX = 128 }; /* in one commit */
 
@@ -87,7 +87,7 @@ covers_entry(const void *set, const struct entry *e)
  * a full disk, that makes the room to count the others.  It is a blob, and borrows nothing. */
 struct partial_erasure {
     const struct deletions *set;
-    struct vector           finished;   /* statistician_finished() */
+    struct vector           finished;   /* see struct layer_deletions */
     bool                    awaits_ids; /* the statistics have yet to locate the deleted ids */
     struct mark             marks[];    /* of `finished`; the set follows them */
 };
@@ -109,10 +109,10 @@ covers_entry_partly(const void *ctx, const struct entry *e)
 
 /* The store begins a pass for each version, so the version changes with the finished messages. */
 static void
-erase_partly(struct server *s, const struct deletions *set, bool awaits_ids)
+erase_partly(struct server *s, const struct deletions *set, const struct vector *finished,
+             bool awaits_ids)
 {
-    const struct vector *finished = statistician_finished(s);
-    uint64_t             version  = set->version + 1 + !awaits_ids;
+    uint64_t version = set->version + 1 + !awaits_ids;
     for (uint32_t i = 0; i < finished->count; i++)
         version += finished->at[i].seq;
     version = version % INT64_MAX + 1;
@@ -156,18 +156,19 @@ continue_erasing(struct server *s)
     empty_obsolete_rows(s);
     if (version == x->store_version)
         return;
-    struct vector needed = {0};
+    const struct layer_deletions *layer  = layers_deletions(s);
+    struct vector                 needed = {0};
     find_needed_messages(s, set, &needed);
-    bool awaits_ids      = set->id_count > 0 && !statistician_has_noted(s, set->version);
-    x->awaits_statistics = !vector_covers(statistician_finished(s), &needed);
+    bool awaits_ids      = layer && set->id_count > 0 && !layer->has_noted(s, set->version);
+    x->awaits_statistics = layer && !vector_covers(layer->finished(s), &needed);
     if (x->awaits_statistics)
-        statistician_commit_soon(s);
+        layer->finish_soon(s);
     if (!x->awaits_statistics && !awaits_ids) {
         x->store_version = version;
         server_erase_deleted(s,
                              &(struct store_deletions){set, version, concerns_topic, covers_entry});
     } else if (needed.count > 0) {
-        erase_partly(s, set, awaits_ids);
+        erase_partly(s, set, layer->finished(s), awaits_ids);
     }
     vector_fini(&needed);
 }

@@ -14,10 +14,10 @@
  *  4. The broker reports the version of its deletions, and its progress, to all members.  A member
  *     with another version fetches the deletions of its peers (core/gossip/compare.h).
  *
- * A start repeats these steps, so a crash loses nothing.
+ * A start repeats these steps, so a crash loses nothing.  The statistics belong to a layer, and
+ * take part through front/layer_deletions.h.
  *
  *     delete_request.c    turns an administrator's request into a deletion, or counts for it
- *     undo.c              checks the ids that belong to imports
  *     deleting.c          steps 1 to 3
  *     deleting_status.c   step 4 */
 #ifndef SERVER_EMBEDDED_DELETING_H
@@ -77,8 +77,8 @@ void deleting_on_frame(struct server *s, const struct addr *from, struct str tex
 
 /* Answers the request that has made the deletion `id`. */
 void delete_request_on_stored(struct server *s, uint64_t id, enum err err);
-/* Frees the requests that nothing else will end: an undo whose client has gone while it asked the
- * other brokers, or with `frees_all` those of a broker that has stopped. */
+/* Frees the requests that nothing else will end: those whose client has gone while a layer asked
+ * the other brokers, or with `frees_all` those of a broker that has stopped. */
 void delete_request_free_abandoned(struct deleting *x, bool frees_all);
 
 #endif

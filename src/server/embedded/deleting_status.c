@@ -5,9 +5,9 @@
 #include "core/broker_deletions.h"
 #include "core/log/batch.h"
 #include "core/members/roster.h"
+#include "front/layer_deletions.h"
 #include "front/releases.h"
 #include "server/embedded/embedded.h"
-#include "history/server/statistician.h"
 
 #include <stdio.h>
 
@@ -26,7 +26,9 @@ own_report(const struct server *s)
     struct erasure_report r = {.version = set ? set->version : 0, .state = ERASURE_RUNNING};
     if (p->version != r.version || s->embedded->deleting.obsolete.n > 0)
         return r;
-    r.state = p->phase != DELETION_DAMAGED && !statistician_has_erased(s, r.version)
+    const struct layer_deletions *layer = layers_deletions(s);
+
+    r.state = p->phase != DELETION_DAMAGED && layer && !layer->has_erased(s, r.version)
                   ? ERASURE_RUNNING
                   : state_of_phase[p->phase];
     r.percent =

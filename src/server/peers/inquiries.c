@@ -6,9 +6,9 @@
 #include "core/log/batch.h"
 #include "core/members/roster.h"
 #include "front/inquiry.h"
+#include "front/layer_deletions.h"
 #include "front/render.h"
 #include "front/session_store.h"
-#include "history/server/statistics.h"
 #include "front/take.h"
 #include "server/peers/peers.h"
 #include "server/services.h"
@@ -118,10 +118,13 @@ on_previewed(struct server *s, void *ctx, struct str object)
 static void
 start_preview(struct server *s, const struct inquiry *q, struct inquirer asker)
 {
-    struct inquirer *copy = mem_new(sizeof *copy);
-    *copy                 = asker;
-    (q->kind == INQUIRY_UNDO ? server_check_undo : server_preview_deletion)(s, q->text,
-                                                                            on_previewed, copy);
+    const struct layer_deletions *layer = layers_deletions(s);
+    struct inquirer              *copy  = mem_new(sizeof *copy);
+    *copy                               = asker;
+    if (layer)
+        layer->preview(s, q, on_previewed, copy);
+    else
+        on_previewed(s, copy, STR(""));
 }
 
 static void
