@@ -41,7 +41,7 @@ def test_settings_are_refused_by_name(cluster, tmp_path):
         file.write_text(text + "\n")
         for check in [], ["--check-config"]:
             assert_refused(hearsay("broker", "--config", file, *check, cwd=tmp_path), 1, words)
-        assert_refused(hearsay("reload", "--data", pathlib.Path(broker.db).parent), 1, words)
+        assert_refused(hearsay("reload", "--data", pathlib.Path(broker.db).parent), 5, words)
     assert_refused(hearsay("broker", "--readings", "1y", cwd=tmp_path), 1, "option readings needs")
     assert broker.is_ready()
 
