@@ -4,8 +4,6 @@
  * apply as for GET /retained.  The pages are those of that route, too. */
 #include "front/http/http.h"
 
-#include "base/text.h"
-#include "codec/http_url.h"
 #include "codec/json.h"
 #include "core/topics/alarm_topic.h"
 #include "core/types/types_expiry.h"
@@ -15,7 +13,6 @@
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
 #include "automation/http/http_mutes.h"
-#include "front/http/http_param.h"
 #include "front/render.h"
 #include "automation/http/routes.h"
 
@@ -23,26 +20,24 @@ enum { PAGE_BYTES = 1 << 20 };
 
 static const struct solo_call plain_call, call_with_fields;
 
+enum { FROM, FIELDS };
+static const struct http_param rows[] = {
+    [FROM]   = HTTP_PARAM("from", SPACED, HTTP_FROM_HELP, .max = TOPIC_BYTES_MAX + 1,
+                          .has_near_misses = true,
+                          .wrong = "from must be the `next` of the page before, percent-encoded"),
+    [FIELDS] = HTTP_PARAM("fields", SWITCH, "with 1, each alarm names the fields that it watches"),
+};
+const struct http_params http_alarms_params = {HTTP_ROWS(rows)};
+
 enum err
 http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    static const struct http_param known = HTTP_PARAM("from", http_param_is_not_empty);
-    uint8_t                        room[HTTP_HEAD_BYTES_MAX];
-    struct str                     value, from = STR("");
-    const char *wrong = http_near_miss(ask->request->query, STR(""), &known, 1, NULL);
-    if (http_query_find(ask->request->query, STR("from"), &value) &&
-        (http_url_decode(value, room, &from) != ERR_OK || from.n > TOPIC_BYTES_MAX + 1))
-        wrong = "from must be the `next` of the page before, percent-encoded";
-    bool has_fields = false;
-    if (http_query_find(ask->request->query, STR("fields"), &value) &&
-        !text_to_flag(value, &has_fields))
-        wrong = "fields must be 0 or 1";
-    if (wrong) {
-        http_reply_problem(c, h, 400, "bad_parameter", wrong);
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_alarms_params, &a))
         return ERR_OK;
-    }
-    h->call    = has_fields ? &call_with_fields : &plain_call;
-    enum err e = server_standing(c, STR(ALARM_TOPICS "#"), from, PAGE_BYTES, STANDING_EARLY, 0);
+    h->call    = a.value[FIELDS].number ? &call_with_fields : &plain_call;
+    enum err e = server_standing(c, STR(ALARM_TOPICS "#"), http_value_or(&a.value[FROM], ""),
+                                 PAGE_BYTES, STANDING_EARLY, 0);
     if (e == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else if (e != ERR_OK)

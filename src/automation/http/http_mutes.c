@@ -1,8 +1,6 @@
 /* http_mutes.c - POST and DELETE /alarms/NAME/mute (automation/http/mutes.h). */
 #include "automation/http/http_mutes.h"
 
-#include "base/text.h"
-#include "codec/http_url.h"
 #include "core/topics/alarm_topic.h"
 #include "front/access.h"
 #include "front/http/http.h"
@@ -51,31 +49,24 @@ http_mutes_render(struct conn *c, struct buf *out)
     return l.count;
 }
 
-/* A misspelt `topic` would mute all topics, so no parameter is ignored.  `for_ms` is NULL if the
- * request takes no time.  Returns NULL, or what is wrong. */
-static const char *
-read_parameters(struct str rest, uint8_t room[HTTP_HEAD_BYTES_MAX], struct str *filter,
-                uint64_t *for_ms)
-{
-    while (rest.n > 0) {
-        struct str pair  = str_cut(rest, 0, str_index(rest, '&'));
-        struct str name  = str_cut(pair, 0, str_index(pair, '=')),
-                   value = str_cut(pair, name.n + 1, pair.n);
-        rest             = str_cut(rest, pair.n + 1, rest.n);
-        if (str_eq(name, STR("topic")) && filter->n == 0) {
-            if (value.n > HTTP_HEAD_BYTES_MAX ||
-                http_filter_decode(value, room, filter) != ERR_OK || client_filter_problem(*filter))
-                return "topic must be a topic or a filter, percent-encoded, as in topic=home/%23";
-        } else if (str_eq(name, STR("for")) && for_ms && *for_ms == 0) {
-            if (!text_to_ms(value, for_ms) || *for_ms < 1000 || *for_ms > 365 * DAY_MS)
-                return "for must be a time from 1s to 365d, as in for=2h";
-        } else {
-            return "the parameters are `topic`, and for POST `for`, each at most once, as in "
-                   "?for=2h&topic=cellar/freezer";
-        }
-    }
-    return NULL;
-}
+/* A misspelt `topic` would mute all topics, so no parameter is ignored. */
+#define USAGE                                                                                      \
+    "the parameters are `topic`, and for POST `for`, each at most once, as in "                    \
+    "?for=2h&topic=cellar/freezer"
+
+enum { TOPIC, FOR };
+static const struct http_param rows[] = {
+    [TOPIC] = HTTP_PARAM(
+        "topic", FILTER, "a topic or filter; without it, all topics",
+        .wrong = "topic must be a topic or a filter, percent-encoded, as in topic=home/%23"),
+    [FOR] = HTTP_PARAM("for", DURATION, "a time from 1s to 365d", .min = 1000, .max = 365 * DAY_MS,
+                       .is_required = true,
+                       .wrong       = "for must be a time from 1s to 365d, as in for=2h"),
+};
+const struct http_params http_mute_params = {HTTP_ROWS(rows), .form = FORM_ALWAYS, .unknown = USAGE,
+                                             .repeated = USAGE};
+const struct http_params http_unmute_params = {rows, .count = FOR, .form = FORM_ALWAYS,
+                                               .unknown = USAGE, .repeated = USAGE};
 
 static void
 reply_to_change(struct conn *c, struct http_conn *h, enum err e)
@@ -113,33 +104,36 @@ reply_to_change(struct conn *c, struct http_conn *h, enum err e)
 }
 
 static enum err
-change_mute(struct conn *c, struct http_conn *h, const struct http_ask *ask, uint64_t *for_ms)
+change_mute(struct conn *c, struct http_conn *h, const struct http_ask *ask, bool is_mute)
 {
-    struct server *s = conn_server(c);
-    uint8_t        room[HTTP_HEAD_BYTES_MAX];
+    struct server        *s = conn_server(c);
+    struct http_arguments a = {0};
     struct mute m = {str_cut(ask->param, 0, str_index(ask->param, '/')), STR(""), server_wall(s)};
-    const char *wrong = read_parameters(ask->request->query, room, &m.filter, for_ms);
-    wrong             = wrong ? wrong : read_parameters(ask->body, room, &m.filter, for_ms);
-    if (!wrong && for_ms && *for_ms == 0)
+    http_params_parse(c, ask, is_mute ? &http_mute_params : &http_unmute_params, &a);
+    const char *wrong = a.problem.detail;
+    m.filter          = http_value_or(&a.value[TOPIC], "");
+    if (!wrong && a.value[TOPIC].text.p && client_filter_problem(m.filter))
+        wrong = rows[TOPIC].wrong;
+    if (!wrong && is_mute && !a.value[FOR].text.p)
         wrong = "say for how long the alarm is to be muted, as in ?for=2h";
-    m.until.ms += for_ms && !wrong ? (int64_t)*for_ms : 0;
+    m.until.ms += wrong ? 0 : (int64_t)a.value[FOR].number;
     if (!str_eq(str_cut(ask->param, m.alarm.n, ask->param.n), STR("/mute")))
         http_reply_problem(c, h, 404, "not_found", "the path is /alarms/NAME/mute");
     else if (wrong)
         http_reply_problem(c, h, 400, "bad_parameter", wrong);
     else
-        reply_to_change(c, h, for_ms ? server_mute(s, m) : server_unmute(s, m.alarm, m.filter));
+        reply_to_change(c, h, is_mute ? server_mute(s, m) : server_unmute(s, m.alarm, m.filter));
     return ERR_OK;
 }
 
 enum err
 http_mute(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    return change_mute(c, h, ask, &(uint64_t){0});
+    return change_mute(c, h, ask, true);
 }
 
 enum err
 http_unmute(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    return change_mute(c, h, ask, NULL);
+    return change_mute(c, h, ask, false);
 }

@@ -1,8 +1,6 @@
 /* http_sections.c - the requests behind `hearsay section` (docs/reference/SECTIONS.md). */
 #include "automation/http/routes.h"
 
-#include "base/text.h"
-#include "codec/http_url.h"
 #include "front/access.h"
 #include "front/render.h"
 #include "automation/sharing/sharing.h"
@@ -166,11 +164,20 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
 
 static const struct solo_call change_call, removal_call;
 
+#define USAGE "the only parameter is dry-run=1; options belong into the body"
+
+enum { DRY_RUN };
+static const struct http_param rows[] = {
+    [DRY_RUN] = HTTP_PARAM("dry-run", SWITCH, "only check the change", .wrong = USAGE),
+    HTTP_PARAM("access_token", RAW, NULL),
+};
+const struct http_params http_section_change_params = {HTTP_ROWS(rows), .unknown = USAGE,
+                                                       .repeated = USAGE};
+
 enum err
 http_section_change(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     struct section_change change = read_path(ask);
-    bool                  is_dry = false;
     change.body                  = ask->body;
     change.is_removal            = ask->request->method == METHOD_DELETE;
     h->as.unread &= change.is_removal;
@@ -180,15 +187,11 @@ http_section_change(struct conn *c, struct http_conn *h, const struct http_ask *
                            "section --data DIR' on the broker's machine");
         return ERR_OK;
     }
-    for (struct str query = ask->request->query, key, value; http_query_next(&query, &key, &value);)
-        if (!http_query_key_is(key, STR("access_token")) &&
-            !(http_query_key_is(key, STR("dry-run")) && text_to_flag(value, &is_dry))) {
-            http_reply_problem(c, h, 400, "bad_parameter",
-                               "the only parameter is dry-run=1; options belong into the body");
-            return ERR_OK;
-        }
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_section_change_params, &a))
+        return ERR_OK;
     h->call    = change.is_removal ? &removal_call : &change_call;
-    enum err e = carry_out(c, h, ask, is_dry, &change);
+    enum err e = carry_out(c, h, ask, a.value[DRY_RUN].number, &change);
     buf_fini(&change.record);
     buf_fini(&change.problem);
     if (e == ERR_BUSY)

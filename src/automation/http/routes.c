@@ -5,11 +5,6 @@
 
 /* ---- operations ---- */
 
-static const struct api_field section_query[] = {
-    {"dry-run?", "0..1", "only check the change"},
-    {0},
-};
-
 static const struct api_field section_headers[] = {
     {"If-Match?", "string", "the ETag of the version that the change replaces"},
     {"If-None-Match?", "string", "*: refuse if the shared section exists"},
@@ -23,11 +18,9 @@ static const struct api_field section_tag[] = {
 
 static const struct api_operation operations[] = {
     {
-        .route = "GET /alarms",
-        .id    = "listAlarms",
-        .query =
-            API_FIELDS({"from?", "string", "the member next of the previous answer"},
-                       {"fields?", "0..1", "with 1, each alarm names the fields that it watches"}),
+        .route   = "GET /alarms",
+        .id      = "listAlarms",
+        .query   = &http_alarms_params,
         .answers = JSON_ANSWER("a page of the alarms that are on", "AlarmList"),
     },
     {
@@ -36,8 +29,7 @@ static const struct api_operation operations[] = {
         .path      = "/alarms/{name}/mute",
         .summary   = "keep an alarm from notifying for a time",
         .path_help = "the name of the alarm",
-        .query     = API_FIELDS({"for", "string", "a time from 1s to 365d"},
-                                {"topic?", "string", "a topic or filter; without it, all topics"}),
+        .query     = &http_mute_params,
         .answers   = JSON_ANSWER("the mutes that are now in force", "MuteList"),
     },
     {
@@ -46,7 +38,7 @@ static const struct api_operation operations[] = {
         .path      = "/alarms/{name}/mute",
         .summary   = "end the mutes of an alarm",
         .path_help = "the name of the alarm",
-        .query     = API_FIELDS({"topic?", "string", "a topic or filter; without it, all topics"}),
+        .query     = &http_unmute_params,
         .answers   = JSON_ANSWER("the mutes that are now in force", "MuteList"),
     },
     {
@@ -76,7 +68,7 @@ static const struct api_operation operations[] = {
     {
         .route   = "PUT /sections/{kind}/{name}",
         .id      = "putSection",
-        .query   = section_query,
+        .query   = &http_section_change_params,
         .headers = section_headers,
         .body    = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
         .answers = API_ANSWERS(
@@ -85,7 +77,7 @@ static const struct api_operation operations[] = {
     {
         .route   = "DELETE /sections/{kind}/{name}",
         .id      = "removeSection",
-        .query   = section_query,
+        .query   = &http_section_change_params,
         .headers = section_headers,
         .answers = JSON_ANSWER("the section is removed", "Removed"),
     },

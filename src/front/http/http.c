@@ -58,9 +58,13 @@ http_call_end(struct http_conn *h)
 }
 
 static enum err
-start_call(struct conn *c, struct http_conn *h, http_handler *handler, const struct http_ask *ask)
+start_call(struct conn *c, struct http_conn *h, http_handler *handler, struct http_ask *ask)
 {
-    enum err e = handler(c, h, ask);
+    struct arena arena = {0};
+    ask->arena         = &arena;
+    enum err e         = handler(c, h, ask);
+    ask->arena         = NULL;
+    arena_fini(&arena);
     if (e == ERR_BUSY)
         http_call_end(h);
     return e;

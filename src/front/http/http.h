@@ -13,6 +13,7 @@
 #include "core/types/types_retained.h"
 #include "front/front.h"
 #include "front/http/http_login.h"
+#include "front/http/parameters.h"
 
 enum {
     HTTP_DUE_MAX           = 64,   /* publishes of a conn that are not answered: then it waits */
@@ -43,6 +44,7 @@ struct http_ask {
     struct str                 body;
     struct str                 rest; /* of the input, behind this request */
     struct http_reply_as       as;
+    struct arena              *arena; /* of a solo call; it lasts until the handler returns */
 };
 
 enum http_due_state {
@@ -150,7 +152,9 @@ void http_call_end(struct http_conn *h);
 void http_call_abort(struct conn *c, struct http_conn *h);
 
 /* Define ROUTE as one of these before you include a routes.def. */
-#define ROUTE_HANDLER(method, path, handler, solo, needs, help) http_handler http_##handler;
+#define ROUTE_HANDLER(method, path, handler, solo, needs, help)                                    \
+    http_handler                    http_##handler;                                                \
+    extern const struct http_params http_##handler##_params;
 #define ROUTE_ROW(method, path, handler, solo, needs, help)                                        \
     {METHOD_##method, path, http_##handler, solo, HTTP_NEEDS_##needs, #method " " path, help},
 
@@ -285,7 +289,7 @@ void   http_lines_close(struct http_conn *h);
 
 /* ---- the list of topics ---- */
 
-void http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form);
+void http_topics_begin(struct conn *c, struct http_conn *h, const struct http_arguments *a);
 void http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list *found);
 
 /* ---- retained messages ---- */
@@ -294,6 +298,8 @@ void http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_
 void http_retained_refuse(struct conn *c, struct http_conn *h, enum err err);
 
 /* ---- parameters ---- */
+
+extern const struct http_params http_filters_params; /* of GET /topics?filter= */
 
 /* "500ms", "5s", "10m", "2h", "7d". */
 bool http_duration_ms(struct str text, uint64_t *ms);

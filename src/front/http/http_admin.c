@@ -311,6 +311,12 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
     return "this broker is stopping";
 }
 
+static const struct http_param ready_rows[] = {
+    HTTP_PARAM("for", CHOICE, "ask only whether the broker accepts publishes",
+               .schema = "'publishes'", .wrong = "write for=publishes, or leave it out"),
+};
+const struct http_params http_readyz_params = {HTTP_ROWS(ready_rows)};
+
 enum err
 http_readyz(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -318,14 +324,12 @@ http_readyz(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct readiness    r = server_readiness(s);
     struct http_problem p = {503, "not_ready", NULL};
     char                text[256];
-    struct str          purpose;
     if (!ask->as.head && http_asks_upgrade(ask->request, STR("websocket")))
         return http_mqtt(c, h, ask);
-    bool is_for_publishes = http_query_find(ask->request->query, STR("for"), &purpose);
-    if (is_for_publishes && !str_eq(purpose, STR("publishes"))) {
-        http_reply_problem(c, h, 400, "bad_parameter", "write for=publishes, or leave it out");
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_readyz_params, &a))
         return ERR_OK;
-    }
+    bool is_for_publishes = a.value[0].text.p;
     /* These kinds do not say why publishes are refused. */
     if (is_for_publishes && (r.kind == READINESS_READY || r.kind == READINESS_SEEKING ||
                              r.kind == READINESS_CATCHING_UP))

@@ -123,7 +123,7 @@ enum err
 http_clear(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     struct http_removal r;
-    struct http_problem p = http_removal_read(ask, true, NULL, &r);
+    struct http_problem p = http_removal_read(ask, &http_clear_params, &r);
     if (p.status == 0 && !conn_may_publish_some(c, r.filter))
         p = http_denied(c, HTTP_NEEDS_PUBLISH);
     if (p.status != 0) {

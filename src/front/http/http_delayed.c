@@ -5,7 +5,6 @@
  * id of the following message, which the client passes as ?from=. */
 #include "front/http/http_removal.h"
 
-#include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
@@ -54,13 +53,18 @@ select_page(const struct conn *c, struct str filter, const struct delayed_messag
     return count;
 }
 
+enum { FROM };
+static const struct http_param rows[] = {
+    [FROM] = HTTP_PARAM("from", TEXT, HTTP_FROM_HELP),
+};
+const struct http_params http_delayed_params = {HTTP_ROWS(rows)};
+
 static bool
-read_from(struct str query, struct delayed_message *from)
+read_from(struct str value, struct delayed_message *from)
 {
-    struct str value;
-    uint64_t   due_ms;
+    uint64_t due_ms;
     *from = (struct delayed_message){.due = {INT64_MIN}};
-    if (!http_query_find(query, STR("from"), &value))
+    if (!value.p)
         return true;
     size_t dot = str_index(value, '.');
     if (!str_to_u64(str_cut(value, 0, dot), &due_ms))
@@ -84,6 +88,9 @@ render_delayed(struct buf *out, const struct delayed_message *m)
 enum err
 http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_delayed_params, &a))
+        return ERR_OK;
     const struct delayed_message *selected[SELECTED_MAX];
     struct delayed_message        from;
     uint8_t                       room[HTTP_HEAD_BYTES_MAX];
@@ -92,7 +99,7 @@ http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct http_problem           p   = http_read_filter(ask->param, room, &filter);
     if (p.status == 0 && !conn_may_subscribe(c, filter) && !conn_may_publish_some(c, filter))
         p = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
-    if (p.status == 0 && !read_from(ask->request->query, &from))
+    if (p.status == 0 && !read_from(a.value[FROM].text, &from))
         p = (struct http_problem){400, "bad_parameter",
                                   "from must be the `next` of the page before"};
     if (p.status != 0) {

@@ -218,7 +218,8 @@ static struct http_problem
 start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
 {
     struct http_removal r;
-    struct http_problem p = http_removal_read(ask, has_filter, has_filter ? "before" : "id", &r);
+    struct http_problem p =
+        http_removal_read(ask, has_filter ? &http_delete_params : &http_delete_ids_params, &r);
     if (p.status != 0)
         return p;
     struct delete_request request = {.filter     = r.filter,

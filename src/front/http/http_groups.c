@@ -9,14 +9,11 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "codec/http_url.h"
 #include "codec/json.h"
 #include "front/access.h"
 #include "front/group_request.h"
 #include "front/http/http_form.h"
 #include "front/render.h"
-
-#include <string.h>
 
 enum {
     TAKE_BYTES = PAGE_BYTES_MAX - (3 << 19), /* an answer of this size is full */
@@ -46,25 +43,45 @@ reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w
 
 /* ---- parameters ---- */
 
-/* Appends the values of all "id" parameters to `ids`, each followed by a comma.  Libraries encode a
- * list either as "id=A%2CB" or as "id=A&id=B".  Returns false for invalid percent-encoding. */
-static bool
-add_ids(struct str form, struct buf *ids)
-{
-    struct str key, raw, decoded;
-    uint8_t   *room;
-    while (http_query_next(&form, &key, &raw)) {
-        if (!http_query_key_is(key, STR("id")))
-            continue;
-        CHECK(buf_room(ids, raw.n + 1, &room) == ERR_OK);
-        if (http_url_decode(raw, room, &decoded) != ERR_OK)
-            return false;
-        memmove(room, decoded.p, decoded.n);
-        room[decoded.n] = ',';
-        buf_grew(ids, decoded.n + 1);
-    }
-    return true;
-}
+/* JSON sockets have the same parameters, so group_request.h checks the values. */
+enum { ID = GROUP_PARAMETERS, HOLD };
+static const struct http_param rows[] = {
+    [GROUP_TOPIC] =
+        HTTP_PARAM("topic", FILTER, "the filter; a new group needs it, and it cannot be changed",
+                   .is_single = true),
+    [GROUP_START] = HTTP_PARAM("start", TEXT, "latest, earliest, a duration ago, or a time"),
+    [GROUP_LEASE] =
+        HTTP_PARAM("lease", TEXT, "how long a worker has for a message; 30s for a new group"),
+    [GROUP_RETRY] = HTTP_PARAM("retry", TEXT, "the delay before the second attempt; 1s by default"),
+    [GROUP_ATTEMPTS] = HTTP_PARAM("attempts", TEXT,
+                                  "attempts before a message becomes a dead letter; 10 by default",
+                                  .schema = "integer"),
+    [GROUP_MAX_DELIVER] =
+        HTTP_PARAM("max-deliver", TEXT, "another name for attempts", .schema = "integer"),
+    [GROUP_IN_FLIGHT] = HTTP_PARAM(
+        "in_flight", TEXT, "the most messages that all workers together have", .schema = "integer"),
+    [GROUP_PER_WORKER] = HTTP_PARAM(
+        "per_worker", TEXT, "the same for one connection; 0 means no limit", .schema = "integer"),
+    [GROUP_ORDERED_BY] =
+        HTTP_PARAM("ordered_by", TEXT, "how many levels of a topic form the ordering key",
+                   .schema = "integer"),
+    [GROUP_LIMIT] =
+        HTTP_PARAM("limit", TEXT, "the most messages; 1 by default", .schema = "integer"),
+    [GROUP_WAIT] =
+        HTTP_PARAM("wait", TEXT, "seconds to wait for a message; 30 by default", .schema = "0..60"),
+    [GROUP_DELAY] =
+        HTTP_PARAM("delay", TEXT, "the duration before the messages are handed out again"),
+    [GROUP_ATTEMPT] =
+        HTTP_PARAM("attempt", TEXT, "keeps a late call from ending a lease with another number",
+                   .schema = "integer"),
+    [GROUP_LEASE_TOKEN] =
+        HTTP_PARAM("lease_token", TEXT, "keeps a late call from ending any later lease"),
+    [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages", .is_required = true, .is_list = true),
+    [HOLD] = HTTP_PARAM("hold", RAW, "give the messages to others when this connection ends",
+                        .schema = "0..1"),
+};
+const struct http_params http_group_call_params = {
+    HTTP_ROWS(rows), .form = FORM_GUESSED, .bad_escape = {400, "bad_parameter", HTTP_BAD_ESCAPE}};
 
 /* Returns the value that the request has for a setting so far, under any of its names. */
 static struct str
@@ -106,36 +123,24 @@ read_json_settings(const struct server *s, struct str body, uint8_t *room, struc
     return used > 0 && used + nulls == members.count;
 }
 
-/* Reads the parameters from the query, and from the body.  The decoded values are kept in h->text.
- * Returns NULL, or what is wrong. */
-static const char *
-read_group_request(const struct conn *c, struct http_conn *h, const struct http_ask *ask,
-                   bool is_definition, struct group_request *a)
+/* Libraries encode a list either as "id=A%2CB" or as "id=A&id=B".  The ids are joined in h->text.
+ */
+static void
+fill_group_request(struct http_conn *h, const struct http_arguments *given, bool is_definition,
+                   struct group_request *a)
 {
-    static const char bad_escape[] = "a % in a parameter must be followed by two hex digits";
-    struct str        query = ask->request->query, form = http_form_of(ask), raw;
-    uint8_t          *room;
-    h->as.unread = form.n < ask->body.n;
+    const struct str body = given->ask->body;
+    for (int i = 0; i < GROUP_PARAMETERS; i++)
+        a->given[i] = given->value[i].text;
     buf_reset(&h->text);
-    if (!add_ids(query, &h->text) || !add_ids(form, &h->text))
-        return bad_escape;
-    size_t ids = h->text.n;
-    CHECK(buf_room(&h->text, query.n + ask->body.n + 1, &room) == ERR_OK);
-    for (int i = 0; i < GROUP_PARAMETERS; i++) {
-        struct str name = str_of(group_parameter_name[i]);
-        if (!http_query_find(query, name, &raw) && !http_query_find(form, name, &raw))
-            continue;
-        if ((i == GROUP_TOPIC ? http_filter_decode : http_url_decode)(raw, room, &a->given[i]) !=
-            ERR_OK)
-            return bad_escape;
-        if (!a->given[i].p)
-            a->given[i] = STR("");
-        room += raw.n;
+    HTTP_VALUES_EACH (id, &given->value[ID]) {
+        render(&h->text, id->text);
+        render(&h->text, STR(","));
     }
-    a->ids = str_cut(buf_str(&h->text), 0, ids);
+    a->ids = h->text.n > 0 ? buf_str(&h->text) : STR("");
     if (is_definition && h->as.unread)
-        h->as.unread = !read_json_settings(conn_server(c), ask->body, room, a);
-    return NULL;
+        h->as.unread = !read_json_settings(conn_server(given->conn), body,
+                                           arena_take(given->ask->arena, body.n), a);
 }
 
 /* ---- answers ---- */
@@ -357,17 +362,13 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
 }
 
 static enum err
-take_messages(struct conn *c, struct http_conn *h, const struct http_ask *ask,
-              const struct group_request *a, struct group *g)
+take_messages(struct conn *c, struct http_conn *h, bool is_bound, const struct group_request *a,
+              struct group *g)
 {
     struct group_refusal refusal;
     struct group_take    wanted;
-    struct str           hold;
     if (!group_request_read_take(a, &wanted, &refusal))
         return reply_refusal(c, h, &refusal);
-    bool is_bound = (http_query_find(ask->request->query, STR("hold"), &hold) ||
-                     http_query_find(http_form_of(ask), STR("hold"), &hold)) &&
-                    str_eq(hold, STR("1"));
     begin_group_call(h)->is_take = true;
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, is_bound, on_given);
@@ -434,11 +435,15 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                            "the body is longer than 272 KiB: name fewer messages at a time");
         return ERR_OK;
     }
-    const char *wrong = read_group_request(c, h, ask, end == ask->param.n, &a);
-    if (!wrong && h->as.unread && a.ids.n == 0 && group_request_is_settle_verb(verb))
-        wrong = "id is missing, and a body that is not a form is ignored: put id into the URL";
-    if (wrong) {
-        http_reply_problem(c, h, 400, "bad_parameter", wrong);
+    struct http_arguments given;
+    h->as.unread = http_form_of(ask).n < ask->body.n;
+    if (!http_params_read(c, ask, &http_group_call_params, &given))
+        return ERR_OK;
+    fill_group_request(h, &given, end == ask->param.n, &a);
+    if (h->as.unread && a.ids.n == 0 && group_request_is_settle_verb(verb)) {
+        http_reply_problem(
+            c, h, 400, "bad_parameter",
+            "id is missing, and a body that is not a form is ignored: put id into the URL");
         return ERR_OK;
     }
     if (!server_group_is_known(c, str_eq(verb, STR("take")) ? a.name : STR("")))
@@ -449,7 +454,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (!g)
         return reply_refusal(c, h, &refusal);
     if (str_eq(verb, STR("take")))
-        return take_messages(c, h, ask, &a, g);
+        return take_messages(c, h, str_eq(given.value[HOLD].text, STR("1")), &a, g);
     if (group_request_is_settle_verb(verb))
         return settle_messages(c, h, &a, g, verb);
     http_reply_problem(c, h, 404, "not_found",

@@ -6,7 +6,6 @@
 
 #include "core/types/types_text.h"
 #include "front/http/http_feature.h"
-#include "front/http/http_param.h"
 #include "front/render.h"
 
 static const struct solo_call latest_call;
@@ -23,15 +22,23 @@ keep_tags(struct buf *out, const struct http_headers *headers, struct str name)
     }
 }
 
+enum { EARLY };
+static const struct http_param rows[] = {
+    [EARLY] = HTTP_PARAM_EARLY,
+};
+const struct http_params http_latest_params = {HTTP_ROWS(rows)};
+
 enum err
 http_latest(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     uint8_t    room[HTTP_HEAD_BYTES_MAX];
     struct str topic;
 
-    const char *wrong           = http_param_read_early(ask->request->query, STR(""), &h->is_early);
-    const struct http_problem p = wrong ? (struct http_problem){400, "bad_parameter", wrong}
-                                        : http_read_topic(ask->param, room, &topic);
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_latest_params, &a))
+        return ERR_OK;
+    h->is_early                 = a.value[EARLY].number;
+    const struct http_problem p = http_read_topic(ask->param, room, &topic);
     if (p.status) {
         http_reply_problem(c, h, p.status, p.code, p.detail);
         return ERR_OK;

@@ -1,11 +1,8 @@
 #include "front/http/http_options.h"
 
 #include "base/utf8.h"
-#include "codec/http_url.h"
-#include "front/http/http_param.h"
+#include "front/http/http.h"
 #include "front/render.h"
-
-enum { SHORT_BYTES = 32 };
 
 #define FINE ((struct http_problem){0})
 
@@ -46,41 +43,46 @@ refuse_value(enum publish_member member)
 }
 
 static bool
-is_more_copies(struct str value, const void *ctx)
+is_more_copies(struct str value, const struct http_arguments *a)
 {
     struct publish_options o = PUBLISH_OPTIONS_DEFAULT;
-    (void)ctx;
+    (void)a;
     return publish_options_read(&o, PUBLISH_ACKS, value) && o.copies != 1;
 }
 
 static bool
-is_other_timeout(struct str value, const void *ctx)
+is_other_timeout(struct str value, const struct http_arguments *a)
 {
     struct publish_options o = PUBLISH_OPTIONS_DEFAULT;
-    (void)ctx;
+    (void)a;
     return publish_options_read(&o, PUBLISH_TIMEOUT, value) && o.timeout_ms != PUBLISH_TIMEOUT_MS;
 }
 
+enum { ACKS, TIMEOUT };
+static const struct http_param rows[] = {
+    [ACKS] =
+        HTTP_PARAM("acks", TEXT, "the copies to wait for: 0 to 16, majority or all; 1 by default",
+                   .is_single = true, .has_near_misses = true, .changes_result = is_more_copies),
+    [TIMEOUT] = HTTP_PARAM("timeout", TEXT, "how long to wait for the copies; 5s by default",
+                           .has_near_misses = true, .changes_result = is_other_timeout),
+};
+const struct http_params http_publish_params = {HTTP_ROWS(rows)};
+
+/* Neither these options nor their error messages point into the arena. */
 static struct http_problem
-read_query(struct str query, struct publish_options *o)
+read_query(const struct http_request *r, struct publish_options *o)
 {
-    static const struct http_param known[] = {HTTP_PARAM("acks", is_more_copies),
-                                              HTTP_PARAM("timeout", is_other_timeout)};
-    const char                    *wrong   = http_near_miss(query, STR(""), known, 2, NULL);
-    if (wrong)
-        return (struct http_problem){400, "bad_parameter", wrong};
-    for (enum publish_member member = 0; member < PUBLISH_MEMBER_COUNT; member++) {
-        /* No valid value is longer, and none of these options keeps a pointer to its text. */
-        uint8_t    room[SHORT_BYTES];
-        struct str value;
-        if (header_of(member).n > 0 ||
-            !http_query_find(query, publish_member_name(member, PUBLISH_BY_LINE), &value))
-            continue;
-        if ((value.n <= sizeof room && http_url_decode(value, room, &value) != ERR_OK) ||
-            !publish_options_read(o, member, value))
-            return refuse_value(member);
-    }
-    return FINE;
+    static const enum publish_member member[] = {
+        [ACKS] = PUBLISH_ACKS, [TIMEOUT] = PUBLISH_TIMEOUT};
+    struct arena          arena = {0};
+    const struct http_ask ask   = {.request = r, .arena = &arena};
+    struct http_arguments a;
+    http_params_parse(NULL, &ask, &http_publish_params, &a);
+    for (size_t i = 0; a.problem.status == 0 && i < sizeof rows / sizeof *rows; i++)
+        if (a.value[i].text.p && !publish_options_read(o, member[i], a.value[i].text))
+            a.problem = refuse_value(member[i]);
+    arena_fini(&arena);
+    return a.problem;
 }
 
 struct http_problem
@@ -88,7 +90,7 @@ http_options_read(const struct http_request *r, struct publish_options *o)
 {
     const struct str *first[PUBLISH_MEMBER_COUNT] = {0};
     *o                                            = PUBLISH_OPTIONS_DEFAULT;
-    struct http_problem p                         = r->query.n > 0 ? read_query(r->query, o) : FINE;
+    struct http_problem p                         = r->query.n > 0 ? read_query(r, o) : FINE;
     for (uint32_t i = 0; !p.status && i < r->headers.count; i++) {
         const struct str   *value  = &r->headers.at[i].value;
         enum publish_member member = find_member(r->headers.at[i].name);

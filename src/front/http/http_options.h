@@ -11,7 +11,7 @@
 
 /* Sets *o to the defaults, and then to the options in the request's query and headers.  Returns a
  * problem with status 0 on success.  Returns a 400 for an invalid value, a header that is repeated
- * with another value, or a misspelt parameter (http_param.h).  The strings in *o point into the
+ * with another value, or a misspelt parameter (parameters.h).  The strings in *o point into the
  * request. */
 struct http_problem http_options_read(const struct http_request *r, struct publish_options *o);
 

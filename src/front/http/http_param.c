@@ -1,12 +1,6 @@
-/* Durations, origins and hosts, which have a grammar of their own; and parameters that are
- * mistyped. */
-#include "front/http/http_param.h"
-
-#include "base/check.h"
+/* Durations, origins and hosts, which have a grammar of their own. */
 #include "base/mem.h"
-#include "base/nearest.h"
 #include "base/text.h"
-#include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/http/hosts.h"
 #include "front/http/http.h"
@@ -23,67 +17,6 @@ http_duration_ms(struct str text, uint64_t *ms)
         return false;
     *ms = all;
     return true;
-}
-
-/* ---- near misses ---- */
-
-/* The index of the name that `key` is nearly, or `count`. */
-static unsigned
-find_intended(struct str key, const char *const *name, unsigned count)
-{
-    char word[NEAREST_WORD_MAX + 1] = {0};
-    if (key.n > NEAREST_WORD_MAX)
-        return count;
-    for (size_t i = 0; i < key.n; i++)
-        word[i] = (char)(key.p[i] >= 'A' && key.p[i] <= 'Z' ? key.p[i] | 0x20 : key.p[i]);
-    const char *near = nearest_name(word, name, count);
-    for (unsigned i = 0; i < count; i++)
-        if (name[i] == near && near[0] == word[0]) /* few people mistype the first letter */
-            return i;
-    return count;
-}
-
-static bool
-would_change_result(const struct http_param *param, struct str raw, const void *ctx)
-{
-    struct str value;
-    uint8_t   *room = mem_new(raw.n + 1);
-    bool       changes =
-        http_url_decode(raw, room, &value) == ERR_OK && param->changes_result(value, ctx);
-    mem_free(room);
-    return changes;
-}
-
-const char *
-http_near_miss(struct str query, struct str form, const struct http_param *known, unsigned count,
-               const void *ctx)
-{
-    const char *name[HTTP_PARAMS_MAX];
-    bool        is_given[HTTP_PARAMS_MAX] = {0}, is_missed[HTTP_PARAMS_MAX] = {0};
-    struct str  key, value;
-    CHECK(count <= HTTP_PARAMS_MAX);
-    for (unsigned i = 0; i < count; i++)
-        name[i] = known[i].name;
-    while (http_query_next(&query, &key, &value) || http_query_next(&form, &key, &value)) {
-        unsigned i = 0;
-        while (i < count && !http_query_key_is(key, str_of(name[i])))
-            i++;
-        if (i < count)
-            is_given[i] = true;
-        else if ((i = find_intended(key, name, count)) < count && !is_missed[i])
-            is_missed[i] = would_change_result(&known[i], value, ctx);
-    }
-    for (unsigned i = 0; i < count; i++)
-        if (is_missed[i] && !is_given[i])
-            return known[i].refusal;
-    return NULL;
-}
-
-bool
-http_param_is_not_empty(struct str value, const void *ctx)
-{
-    (void)ctx;
-    return value.n > 0;
 }
 
 /* ---- origins and hosts ---- */
@@ -179,18 +112,4 @@ http_is_host_allowed(struct server *s, struct str host, struct http_problem *pro
              STR_ARG(shown));
     *problem = (struct http_problem){421, "unknown_host", why};
     return false;
-}
-
-const char *
-http_param_read_early(struct str query, struct str form, bool *is_early)
-{
-    uint8_t    room[sizeof "%31"];
-    struct str value;
-    *is_early = false;
-    if (!http_query_find(query, STR("early"), &value) &&
-        !http_query_find(form, STR("early"), &value))
-        return NULL;
-    bool is_decoded = value.n <= sizeof room && http_url_decode(value, room, &value) == ERR_OK;
-    *is_early       = is_decoded && str_eq(value, STR("1"));
-    return *is_early || (is_decoded && str_eq(value, STR("0"))) ? NULL : "early must be 0 or 1";
 }

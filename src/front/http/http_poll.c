@@ -12,7 +12,6 @@
 #include "front/access.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_form.h"
-#include "front/http/http_param.h"
 #include "front/http/http_range.h"
 #include "front/render.h"
 #include "front/past.h"
@@ -20,20 +19,26 @@
 #include <stdio.h>
 
 enum {
-    WAIT_S          = 30,
-    WAIT_S_MAX      = 60,
-    LIMIT           = 1000,
-    LIMIT_MAX       = 10000,
     SCAN_MS_MAX     = 30000, /* wait=0: for the disk to be read */
     UNDRAFTED_COUNT = 4,     /* messages of a page that the loop always writes itself */
     MORE_MS         = 100,   /* for more, once something was found */
     PAGE_BYTES      = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
 };
 
-/* Where parameters stand: in the query, or in a body as of a form, which may be longer. */
-struct params {
-    struct str in[2];
-    uint8_t   *room; /* takes all that is unescaped: never more than its length */
+enum {
+    CURSOR,
+    SINCE,
+    FROM,
+    UNTIL,
+    LAST,
+    ORDER,
+    PAGE,
+    WAIT,
+    LIMIT,
+    SKIP_REST,
+    COVERED,
+    EARLY,
+    FILTER
 };
 
 struct wish {
@@ -59,44 +64,12 @@ refuse(struct wish *w, const char *code, const char *problem)
     return false;
 }
 
-static struct params
-params_of(const struct http_ask *ask)
-{
-    struct params p = {.in = {ask->request->query, {NULL, 0}}};
-    if (http_form_is_announced(ask))
-        p.in[1] = http_form_of(ask);
-    return p;
-}
-
-static bool
-find(const struct params *p, struct str name, struct str *value)
-{
-    return http_query_find(p->in[0], name, value) || http_query_find(p->in[1], name, value);
-}
-
-/* Its value without escapes; with a broken one it stays as it is, which is no good value. */
-static bool
-take(struct params *p, struct str name, struct str *value)
-{
-    if (!find(p, name, value))
-        return false;
-    size_t n = value->n;
-    if (http_url_decode(*value, p->room, value) == ERR_OK)
-        p->room += n;
-    return true;
-}
-
 /* Which of two was meant is not for us to guess. */
 static bool
-none_is_doubled(const struct params *p, struct wish *w)
+none_is_doubled(const struct http_arguments *a, unsigned count, struct wish *w)
 {
-    const struct str name[] = {STR("cursor"),  STR("since"),  STR("wait"),      STR("limit"),
-                               STR("covered"), STR("filter"), STR("skip_rest"), STR("early"),
-                               STR("last"),    STR("until"),  STR("order")};
-    struct str       value;
-    for (size_t i = 0; i < sizeof name / sizeof *name; i++)
-        if (http_query_find(p->in[0], name[i], &value) &&
-            http_query_find(p->in[1], name[i], &value))
+    for (unsigned i = 0; i < count && a->form.n > 0; i++)
+        if (i != FROM && i != PAGE && a->value[i].is_in[0] && a->value[i].is_in[1])
             return refuse(w, "bad_parameter",
                           "a parameter may be in the query or in the body, not in both");
     return true;
@@ -129,21 +102,24 @@ struct start {
  * what the command line calls both of them, but it may also be meant for somebody else: it counts
  * only if nothing else names a start, and if its value fits. */
 static struct start
-find_start(const struct http_conn *h, const struct http_ask *ask, struct params *p)
+find_start(const struct http_arguments *a)
 {
-    struct start s = {.tag = h->tag};
-    uint64_t     ms;
-    s.by_cursor =
-        http_header_find(&ask->request->headers, STR("Last-Event-ID"), &s.cursor) && s.cursor.n > 0;
+    const struct http_conn *h = conn_state(a->conn);
+    struct start            s = {.tag = h->tag};
+    uint64_t                ms;
+    s.by_cursor = http_header_find(&a->ask->request->headers, STR("Last-Event-ID"), &s.cursor) &&
+                  s.cursor.n > 0;
     s.is_resumed = s.by_cursor;
     if (s.by_cursor)
         return s;
-    s.by_cursor = take(p, STR("cursor"), &s.cursor);
-    s.by_time   = take(p, STR("since"), &s.since);
-    if (!s.by_cursor && !s.by_time && take(p, STR("from"), &s.cursor)) {
-        s.since     = s.cursor;
-        s.by_time   = http_duration_ms(s.since, &ms);
-        s.by_cursor = !s.by_time && is_cursor(s.cursor, s.tag);
+    s.cursor    = a->value[CURSOR].text;
+    s.since     = a->value[SINCE].text;
+    s.by_cursor = s.cursor.p;
+    s.by_time   = s.since.p;
+    if (!s.by_cursor && !s.by_time && a->value[FROM].text.p) {
+        s.since = s.cursor = a->value[FROM].text;
+        s.by_time          = http_duration_ms(s.since, &ms);
+        s.by_cursor        = !s.by_time && is_cursor(s.cursor, s.tag);
     }
     return s;
 }
@@ -151,11 +127,11 @@ find_start(const struct http_conn *h, const struct http_ask *ask, struct params 
 /* Some libraries and proxies drop the body of a GET.  What was asked for would then be answered
  * with another page: from the newest message on, or with the topics. */
 static bool
-none_is_lost(const struct http_ask *ask, const struct params *p, bool has_start, struct wish *w)
+none_is_lost(const struct http_ask *ask, bool has_start, struct wish *w)
 {
     struct str any;
     if (!http_form_is_announced(ask) || ask->body.n > 0 || has_start ||
-        find(p, STR("cursor"), &any) || find(p, STR("since"), &any) ||
+
         http_header_find(&ask->request->headers, STR("Last-Event-ID"), &any))
         return true;
     return refuse(w, "body_missing",
@@ -177,17 +153,20 @@ add_filter(struct wish *w, struct str filter)
 }
 
 static bool
-read_filters(struct params *p, struct str query, struct wish *w)
+read_filters(const struct http_arguments *a, bool by_path, struct wish *w)
 {
-    struct str key, value, filter;
-    while (http_query_next(&query, &key, &value)) {
-        if (!http_query_key_is(key, STR("filter")))
-            continue;
-        if (http_filter_decode(value, p->room, &filter) != ERR_OK)
-            return refuse(w, "bad_request",
-                          "a % in a parameter must be followed by two hex digits");
-        p->room += value.n;
-        if (!add_filter(w, filter))
+    struct str path = a->ask->param;
+    if (by_path) {
+        struct http_conn *h = conn_state(a->conn);
+        uint8_t          *room;
+        buf_reset(&h->text);
+        CHECK(buf_room(&h->text, path.n + 1, &room) == ERR_OK);
+        return http_url_decode(path, room, &path) == ERR_OK
+                   ? add_filter(w, path)
+                   : refuse(w, "bad_request", "a % in the path must be followed by two hex digits");
+    }
+    HTTP_VALUES_EACH (filter, &a->value[FILTER]) {
+        if (!add_filter(w, filter->text))
             return false;
     }
     return true;
@@ -220,54 +199,12 @@ read_place(struct conn *c, struct http_conn *h, const struct start *s, struct wi
 }
 
 static bool
-read_numbers(struct params *p, struct wish *w)
-{
-    struct str value;
-    uint64_t   n = WAIT_S;
-    if (take(p, STR("wait"), &value) && (!str_to_u64(value, &n) || n > WAIT_S_MAX))
-        return refuse(w, "bad_parameter", "wait must be a number of seconds from 0 to 60");
-    w->wait_ms = n * 1000;
-    n          = LIMIT;
-    if (take(p, STR("limit"), &value) && (!str_to_u64(value, &n) || n < 1 || n > LIMIT_MAX))
-        return refuse(w, "bad_parameter", "limit must be a number from 1 to 10000");
-    w->limit = (uint32_t)n;
-    if (take(p, STR("covered"), &value)) {
-        w->covered = str_eq(value, STR("1"));
-        if (!w->covered && !str_eq(value, STR("0")))
-            return refuse(w, "bad_parameter", "covered must be 0 or 1");
-    }
-    if (take(p, STR("skip_rest"), &value)) {
-        w->skips = str_eq(value, STR("1"));
-        if (!w->skips && !str_eq(value, STR("0")))
-            return refuse(w, "bad_parameter", "skip_rest must be 0 or 1");
-    }
-    const char *wrong = http_param_read_early(p->in[0], p->in[1], &w->from.is_early);
-    return !wrong || refuse(w, "bad_parameter", wrong);
-}
-
-/* Returns true if the request asks for a range (docs/reference/HISTORY.md), and then sets the texts
- * of *r. */
-static bool
-find_range(struct params *p, const struct start *s, struct http_range_request *r)
-{
-    const struct str  name[] = {STR("last"), STR("until"), STR("order"), STR("page")};
-    struct str *const text[] = {&r->last, &r->until, &r->order, &r->page};
-    for (size_t i = 0; i < sizeof name / sizeof *name; i++)
-        if (!take(p, name[i], text[i]))
-            *text[i] = (struct str){0};
-    if (s->by_time)
-        r->since = s->since;
-    return r->last.p || r->until.p || r->order.p;
-}
-
-static bool
-check_range(const struct http_range_request *r, struct wish *w)
+check_range(const struct http_value *v, struct wish *w)
 {
     if (w->covered || w->skips)
         return refuse(w, "bad_parameter",
                       "covered and skip_rest cannot be combined with last, until or order");
-    if (w->kind != HTTP_POLL_ONCE &&
-        (r->until.p || r->page.p || (r->order.p && !str_eq(r->order, STR("oldest")))))
+    if (w->kind != HTTP_POLL_ONCE && (v[UNTIL].text.p || v[PAGE].text.p || v[ORDER].number))
         return refuse(w, "bad_parameter",
                       "a stream goes forward and never ends: leave out until, order and page, or "
                       "ask for pages with Accept: application/json");
@@ -277,91 +214,54 @@ check_range(const struct http_range_request *r, struct wish *w)
 /* ---- near misses: which values would change the result? ---- */
 
 static bool
-is_first_cursor(struct str value, const void *ctx)
+is_first_cursor(struct str value, const struct http_arguments *a)
 {
-    const struct start *s = ctx;
-    return !s->by_cursor && !s->by_time && !str_eq_nocase(value, STR("latest")) &&
-           is_cursor(value, s->tag);
+    const struct start s = find_start(a);
+    return !s.by_cursor && !s.by_time && !str_eq_nocase(value, STR("latest")) &&
+           is_cursor(value, s.tag);
 }
 
 static bool
-is_first_time(struct str value, const void *ctx)
+is_first_time(struct str value, const struct http_arguments *a)
 {
-    const struct start *s = ctx;
-    uint64_t            ms;
-    return !s->by_cursor && !s->by_time && http_duration_ms(value, &ms);
+    const struct start s = find_start(a);
+    uint64_t           ms;
+    return !s.by_cursor && !s.by_time && http_duration_ms(value, &ms);
 }
 
 static bool
-is_other_wait(struct str value, const void *ctx)
+is_on_with_cursor(struct str value, const struct http_arguments *a)
 {
-    uint64_t n;
-    (void)ctx;
-    return str_to_u64(value, &n) && n <= WAIT_S_MAX && n != WAIT_S;
+    const struct start s = find_start(a);
+    return s.by_cursor && str_eq(value, STR("1"));
 }
 
-static bool
-is_other_limit(struct str value, const void *ctx)
-{
-    uint64_t n;
-    (void)ctx;
-    return str_to_u64(value, &n) && n >= 1 && n <= LIMIT_MAX && n != LIMIT;
-}
-
-static bool
-is_on(struct str value, const void *ctx)
-{
-    (void)ctx;
-    return str_eq(value, STR("1"));
-}
-
-static bool
-is_on_with_cursor(struct str value, const void *ctx)
-{
-    const struct start *s = ctx;
-    return s->by_cursor && is_on(value, ctx);
-}
-
-static bool
-is_filter(struct str value, const void *ctx)
-{
-    (void)ctx;
-    return !client_filter_problem(value);
-}
-
-static bool
-is_positive(struct str value, const void *ctx)
-{
-    uint64_t n;
-    (void)ctx;
-    return str_to_u64(value, &n) && n > 0;
-}
-
-static bool
-check_poll_names(const struct params *p, const struct start *s, struct wish *w)
-{
-    static const struct http_param known[] = {
-        HTTP_PARAM("cursor", is_first_cursor),    HTTP_PARAM("since", is_first_time),
-        HTTP_PARAM("wait", is_other_wait),        HTTP_PARAM("limit", is_other_limit),
-        HTTP_PARAM("covered", is_on_with_cursor), HTTP_PARAM("skip_rest", is_on),
-    };
-    const char *wrong = http_near_miss(p->in[0], p->in[1], known, sizeof known / sizeof *known, s);
-    return !wrong || refuse(w, "bad_parameter", wrong);
-}
-
-static bool
-check_list_names(const struct params *p, struct wish *w)
-{
-    static const struct http_param known[] = {
-        HTTP_PARAM("filter", is_filter),
-        HTTP_PARAM("limit", is_positive),
-        HTTP_PARAM("prefix", http_param_is_not_empty),
-        HTTP_PARAM("after", http_param_is_not_empty),
-    };
-    const char *wrong =
-        http_near_miss(p->in[0], p->in[1], known, sizeof known / sizeof *known, NULL);
-    return !wrong || refuse(w, "bad_parameter", wrong);
-}
+static const struct http_param rows[] = {
+    [CURSOR]    = HTTP_PARAM("cursor", TEXT, "where to start: a cursor, earliest or latest",
+                             .has_near_misses = true, .changes_result = is_first_cursor),
+    [SINCE]     = HTTP_PARAM("since", TEXT, "where to start: a duration ago, a date or a time",
+                             .has_near_misses = true, .changes_result = is_first_time),
+    [FROM]      = HTTP_PARAM("from", TEXT, "another name for cursor or since"),
+    [UNTIL]     = HTTP_PARAM("until", TEXT, "read a range that ends before this time"),
+    [LAST]      = HTTP_PARAM("last", NUMBER, "read only the last messages of a range", .min = 1,
+                             .max = RANGE_LAST_MAX),
+    [ORDER]     = HTTP_PARAM("order", CHOICE, "read a range, with these messages first",
+                             .schema = "'oldest'|'newest'", .wrong = "order must be oldest or newest"),
+    [PAGE]      = HTTP_PARAM("page", TEXT, "the member next of a range's previous page"),
+    [WAIT]      = HTTP_PARAM("wait", NUMBER, "seconds to wait for the first message; 30 by default",
+                             .max = 60, .preset = 30, .has_near_misses = true,
+                             .wrong = "wait must be a number of seconds from 0 to 60"),
+    [LIMIT]     = HTTP_PARAM("limit", NUMBER, "the most messages; 1000 by default", .min = 1,
+                             .max = 10000, .preset = 1000, .has_near_misses = true),
+    [SKIP_REST] = HTTP_PARAM("skip_rest", FLAG, "skip and count the messages beyond the limit",
+                             .has_near_misses = true),
+    [COVERED] = HTTP_PARAM("covered", FLAG, "wait until this broker has all that the cursor covers",
+                           .has_near_misses = true, .changes_result = is_on_with_cursor),
+    [EARLY]   = HTTP_PARAM_EARLY,
+    [FILTER]  = HTTP_PARAM("filter", FILTER, "up to 16 filters", .is_list = true),
+};
+const struct http_params http_poll_params    = {rows, .count = FILTER, .form = FORM_ANNOUNCED};
+const struct http_params http_filters_params = {HTTP_ROWS(rows), .form = FORM_ANNOUNCED};
 
 /* ---- the answer ---- */
 
@@ -635,18 +535,23 @@ http_poll_start_stream(struct conn *c, struct http_conn *h, enum http_poll_kind 
 }
 
 static void
-start_range(struct conn *c, const struct start *s, const struct wish *w,
-            struct http_range_request *r)
+start_range(struct conn *c, const struct start *s, const struct wish *w, const struct http_value *v)
 {
-    r->kind  = w->kind;
-    r->limit = w->limit;
-    r->range = (struct range){
-        .filter = w->filter, .filter_count = w->filters, .is_early = w->from.is_early};
+    struct http_range_request r = {.range = {.filter       = w->filter,
+                                             .filter_count = w->filters,
+                                             .is_backward  = v[ORDER].number,
+                                             .is_early     = w->from.is_early},
+                                   .since = s->by_time ? s->since : (struct str){0},
+                                   .until = v[UNTIL].text,
+                                   .page  = v[PAGE].text,
+                                   .limit = w->limit,
+                                   .last  = (uint32_t)v[LAST].number,
+                                   .kind  = w->kind};
     if (w->from.from == FROM_CURSOR)
-        r->range.after = &w->from.cursor;
+        r.range.after = &w->from.cursor;
     else if (w->from.from == FROM_LATEST && s->by_cursor)
-        r->range.after = server_latest_vector(conn_server(c));
-    http_range_begin(c, r);
+        r.range.after = server_latest_vector(conn_server(c));
+    http_range_begin(c, &r);
 }
 
 /* What the client likes best; JSON where it names nothing that we have. */
@@ -660,30 +565,27 @@ kind_of(const struct http_headers *headers)
 }
 
 static void
-read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, bool by_path)
+read_and_start(struct conn *c, struct http_conn *h, const struct http_arguments *a, bool by_path)
 {
-    struct params p = params_of(ask);
-    struct wish   w = {.kind = kind_of(&ask->request->headers)};
-    struct str    filter;
+    h->as.unread = h->as.unread && a->form.n == 0;
+    if (a->problem.status != 0) {
+        http_reply_problem_with(c, h, &a->problem, NULL);
+        return;
+    }
+    const struct http_value *v        = a->value;
+    struct start             first    = find_start(a);
+    bool                     is_range = v[LAST].text.p || v[UNTIL].text.p || v[ORDER].text.p;
 
-    struct http_range_request range = {0};
-
-    h->as.unread = h->as.unread && p.in[1].n == 0;
-    buf_reset(&h->text);
-    CHECK(buf_room(&h->text, ask->param.n + p.in[0].n + p.in[1].n + 1, &p.room) == ERR_OK);
-    struct start first    = find_start(h, ask, &p);
-    bool         is_range = find_range(&p, &first, &range);
-    bool         fine     = check_poll_names(&p, &first, &w) && none_is_doubled(&p, &w) &&
-                none_is_lost(ask, &p, first.by_cursor || first.by_time, &w);
-    if (fine && by_path && http_url_decode(ask->param, p.room, &filter) != ERR_OK)
-        fine = refuse(&w, "bad_request", "a % in the path must be followed by two hex digits");
-    else if (fine && by_path)
-        fine = add_filter(&w, filter);
-    else
-        fine = fine && read_filters(&p, p.in[0], &w) && read_filters(&p, p.in[1], &w);
-    p.room += by_path ? ask->param.n : 0;
-    if (!fine || !read_place(c, h, &first, &w) || !read_numbers(&p, &w) ||
-        (is_range && !check_range(&range, &w))) {
+    struct wish w = {.kind          = kind_of(&a->ask->request->headers),
+                     .from.is_early = v[EARLY].number,
+                     .wait_ms       = v[WAIT].number * 1000,
+                     .limit         = (uint32_t)v[LIMIT].number,
+                     .covered       = v[COVERED].number,
+                     .skips         = v[SKIP_REST].number};
+    if (!none_is_doubled(a, by_path ? FILTER : FILTER + 1, &w) ||
+        !none_is_lost(a->ask, first.by_cursor || first.by_time, &w) ||
+        !read_filters(a, by_path, &w) || !read_place(c, h, &first, &w) ||
+        (is_range && !check_range(v, &w))) {
         http_reply_problem(c, h, 400, w.code, w.problem);
         return;
     }
@@ -691,8 +593,8 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
         w.wait_ms = 0; /* nobody waits for a head */
     if (h->as.head && w.kind != HTTP_POLL_ONCE)
         http_reply_stream_head(c, h, http_stream_type(w.kind));
-    else if (w.kind == HTTP_POLL_ONCE ? is_range : range.last.p && !first.is_resumed)
-        start_range(c, &first, &w, &range);
+    else if (w.kind == HTTP_POLL_ONCE ? is_range : v[LAST].text.p && !first.is_resumed)
+        start_range(c, &first, &w, v);
     else
         start(c, h, &w);
 }
@@ -700,23 +602,25 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
 enum err
 http_poll(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    read_and_start(c, h, ask, true);
+    struct http_arguments a;
+    http_params_parse(c, ask, &http_poll_params, &a);
+    read_and_start(c, h, &a, true);
     return ERR_OK;
 }
 
 enum err
 http_topics(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct params p = params_of(ask);
-    struct wish   w = {0};
-    struct str    any;
-    h->as.unread = h->as.unread && p.in[1].n == 0;
-    if (find(&p, STR("filter"), &any))
-        read_and_start(c, h, ask, false);
-    else if (!check_list_names(&p, &w) || !none_is_lost(ask, &p, false, &w))
+    struct http_arguments a;
+    struct wish           w = {0};
+    http_params_parse(c, ask, &http_filters_params, &a);
+    h->as.unread = h->as.unread && a.form.n == 0;
+    if (a.value[FILTER].text.p)
+        read_and_start(c, h, &a, false);
+    else if (!none_is_lost(ask, a.value[CURSOR].text.p || a.value[SINCE].text.p, &w))
         http_reply_problem(c, h, 400, w.code, w.problem);
-    else
-        http_topics_begin(c, h, p.in[0], p.in[1]);
+    else if (http_params_read(c, ask, &http_topics_params, &a))
+        http_topics_begin(c, h, &a);
     return ERR_OK;
 }
 

@@ -248,13 +248,8 @@ static bool
 read_request(struct conn *c, struct http_range_request *r, struct range_page *p,
              struct vector *position)
 {
-    uint64_t last = 0;
-    if (r->last.p && (!str_to_u64(r->last, &last) || last < 1 || last > RANGE_LAST_MAX))
-        return refuse_parameter(c, "last must be a number from 1 to 1000000");
-    p->left        = (uint32_t)last;
-    p->is_backward = r->range.is_backward = str_eq(r->order, STR("newest"));
-    if (r->order.p && !p->is_backward && !str_eq(r->order, STR("oldest")))
-        return refuse_parameter(c, "order must be oldest or newest");
+    p->left        = r->last;
+    p->is_backward = r->range.is_backward;
     if (r->page.p && !read_token(c, r->page, p, position))
         return false;
     if (r->page.p && p->is_backward)

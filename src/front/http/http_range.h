@@ -8,9 +8,9 @@
 
 /* The parts of a request that http_poll.c has read. */
 struct http_range_request {
-    struct range        range; /* with the filters, `after` and `is_early` */
-    struct str          since, until, last, order, page; /* decoded; p is NULL if one is missing */
-    uint32_t            limit;
+    struct range        range; /* with the filters, `after`, `is_backward` and `is_early` */
+    struct str          since, until, page; /* decoded; p is NULL if one is missing */
+    uint32_t            limit, last;        /* the latter is 0 if it is missing */
     enum http_poll_kind kind; /* a stream must have `last`, and goes forward without an end */
 };
 

@@ -26,62 +26,48 @@ has_only_wildcards(struct str filter)
     return true;
 }
 
-static bool
-read_flag(struct str value, bool *flag)
-{
-    *flag = str_eq(value, STR("1"));
-    return *flag || value.n == 0 || str_eq(value, STR("0"));
-}
+#define MALFORMED "give each parameter once, with a percent-encoded value, as in dry-run=1"
+#define STRICT                                                                                     \
+    .repeated = MALFORMED, .empty = MALFORMED, .bad_escape = {400, "bad_parameter", MALFORMED},    \
+    .unknown = "a parameter is unknown, so nothing was removed: use dry-run, all, messages-only, " \
+               "before (DELETE /topics/FILTER) or id (DELETE /topics)"
+#define FLAG_ROW(name, help)                                                                       \
+    HTTP_PARAM(name, FLAG, help, .wrong = "dry-run, all and messages-only must be 0 or 1")
+#define FLAG_ROWS                                                                                  \
+    FLAG_ROW("dry-run", "only count the messages"),                                                \
+        FLAG_ROW("all", "confirms a filter that has only wildcards"),                              \
+        FLAG_ROW("messages-only", "keep the statistics of the messages")
 
-static bool
-find_kind(struct str key, enum deletion_kind *found)
-{
-    for (enum deletion_kind kind = DELETE_EVERYTHING + 1; kind < DELETE_READINGS; kind++)
-        if (http_query_key_is(key, deletion_kind_name(kind))) {
-            *found = kind;
-            return true;
-        }
-    return false;
-}
+enum { DRY_RUN, ALL, MESSAGES_ONLY, EXTRA };
+static const struct http_param filter_rows[] = {
+    FLAG_ROWS,
+    [EXTRA] = HTTP_PARAM("before", TEXT, "only messages before this age or time"),
+};
+static const struct http_param id_rows[] = {
+    FLAG_ROWS,
+    [EXTRA] = HTTP_PARAM("id", TEXT, "1 to 256 ids, separated by commas", .is_required = true),
+};
+const struct http_params http_clear_params      = {filter_rows, .count = MESSAGES_ONLY, STRICT};
+const struct http_params http_delete_params     = {HTTP_ROWS(filter_rows), STRICT};
+const struct http_params http_delete_ids_params = {HTTP_ROWS(id_rows), STRICT};
 
 struct http_problem
-http_removal_read(const struct http_ask *ask, bool has_filter, const char *extra_name,
+http_removal_read(const struct http_ask *ask, const struct http_params *params,
                   struct http_removal *r)
 {
-    struct str query = ask->request->query, key, value, dry_run = {0}, all = {0}, kind = {0};
-    uint8_t   *room = r->room;
-    bool       is_all, has_kind;
-    r->filter = r->extra = STR("");
+    struct http_arguments a = {0};
     if (ask->body.n > 0)
         return BAD_PARAMETER("this request takes no body: put its parameters into the URL");
-    while (http_query_next(&query, &key, &value)) {
-        struct str *to = NULL;
-        if (http_query_key_is(key, STR("dry-run")))
-            to = &dry_run;
-        else if (http_query_key_is(key, STR("all")))
-            to = &all;
-        else if (extra_name && http_query_key_is(key, str_of(extra_name)))
-            to = &r->extra;
-        else if (extra_name && find_kind(key, &r->kind))
-            to = &kind;
-        else
-            return BAD_PARAMETER(
-                "a parameter is unknown, so nothing was removed: use dry-run, "
-                "all, messages-only, before (DELETE /topics/FILTER) or id (DELETE /topics)");
-        if (to->n > 0 || value.n == 0 || http_url_decode(value, room, to) != ERR_OK)
-            return BAD_PARAMETER(
-                "give each parameter once, with a percent-encoded value, as in dry-run=1");
-        room += value.n;
-    }
-    if (!read_flag(dry_run, &r->is_dry_run) || !read_flag(all, &is_all) ||
-        !read_flag(kind, &has_kind))
-        return BAD_PARAMETER("dry-run, all and messages-only must be 0 or 1");
-    if (!has_kind)
-        r->kind = DELETE_EVERYTHING;
-    if (!has_filter)
+    if (!http_params_parse(NULL, ask, params, &a))
+        return a.problem;
+    r->filter     = STR("");
+    r->extra      = http_value_or(&a.value[EXTRA], "");
+    r->is_dry_run = a.value[DRY_RUN].number;
+    r->kind       = a.value[MESSAGES_ONLY].number ? DELETE_MESSAGES_ONLY : DELETE_EVERYTHING;
+    if (params == &http_delete_ids_params)
         return (struct http_problem){0};
-    struct http_problem p = http_read_filter(ask->param, room, &r->filter);
-    if (p.status == 0 && has_only_wildcards(r->filter) && !is_all)
+    struct http_problem p = http_read_filter(ask->param, r->room, &r->filter);
+    if (p.status == 0 && has_only_wildcards(r->filter) && !a.value[ALL].number)
         return (struct http_problem){400, "bad_filter",
                                      "this filter has only wildcards, so it may match everything: "
                                      "if you mean that, add all=1 (--all)"};

@@ -10,7 +10,7 @@
 #include "core/topics/deletions.h"
 #include "front/http/http.h"
 
-/* A parsed request.  Its texts lie in `room` or in the request. */
+/* A parsed request.  Its texts last until the handler returns. */
 struct http_removal {
     struct str         filter;
     bool               is_dry_run;
@@ -22,10 +22,10 @@ struct http_removal {
 /* Decodes the filter of the path into `room`, and checks it.  Status 0 means success. */
 struct http_problem http_read_filter(struct str raw, uint8_t *room, struct str *filter);
 
-/* Reads `dry-run`, `all`, and with `has_filter` the filter of the path.  Unless `extra_name` is
- * NULL, it also reads that parameter and the kind of deletion.  Status 0 means success. */
-struct http_problem http_removal_read(const struct http_ask *ask, bool has_filter,
-                                      const char *extra_name, struct http_removal *r);
+/* Reads the parameters of http_clear(), http_delete() or http_delete_ids(), and the filter of the
+ * path if the route has one.  Status 0 means success. */
+struct http_problem http_removal_read(const struct http_ask *ask, const struct http_params *params,
+                                      struct http_removal *r);
 
 struct delete_result;
 /* Completes the JSON object that h->text has begun with the outcome of a deletion, and sends it. */

@@ -10,15 +10,13 @@
 #include "front/http/http.h"
 
 #include "base/check.h"
-#include "codec/http_url.h"
-#include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
-#include "front/http/http_param.h"
 #include "front/render.h"
+#include "front/http/http_removal.h"
 
 enum { RETAINED_BYTES = 1 << 20 }; /* a page of this size is full */
 
@@ -30,34 +28,15 @@ is_too_long(struct str from)
     return from.n > TOPIC_BYTES_MAX + 1 || (from.n > TOPIC_BYTES_MAX && from.p[from.n - 1] != ' ');
 }
 
-/* Reads and checks the filter and the parameter "from".  Both are decoded into `room`, which must
- * be as large as the request's head.  Returns a problem with status 0 on success. */
-static struct http_problem
-read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, struct str *filter,
-             struct str *from)
-{
-    struct str value;
-    *from = (struct str){NULL, 0};
+#define WRONG_FROM "from must be the `next` of the page before, percent-encoded"
 
-    static const struct http_param known = HTTP_PARAM("from", http_param_is_not_empty);
-    const char *typo = http_near_miss(ask->request->query, STR(""), &known, 1, NULL);
-    if (typo)
-        return (struct http_problem){400, "bad_parameter", typo};
-    if (http_url_decode(ask->param, room, filter) != ERR_OK)
-        return (struct http_problem){400, "bad_request",
-                                     "a % in the path must be followed by two hex digits"};
-    room += filter->n;
-    const char *wrong = client_filter_problem(*filter);
-    if (wrong)
-        return (struct http_problem){400, "bad_filter", wrong};
-    if (!conn_may_subscribe(c, *filter))
-        return http_denied(c, HTTP_NEEDS_SUBSCRIBE);
-    if (http_query_find(ask->request->query, STR("from"), &value) &&
-        (http_url_decode(value, room, from) != ERR_OK || is_too_long(*from)))
-        return (struct http_problem){400, "bad_parameter",
-                                     "from must be the `next` of the page before, percent-encoded"};
-    return (struct http_problem){0};
-}
+enum { FROM, EARLY };
+static const struct http_param rows[] = {
+    [FROM] =
+        HTTP_PARAM("from", SPACED, HTTP_FROM_HELP, .wrong = WRONG_FROM, .has_near_misses = true),
+    [EARLY] = HTTP_PARAM_EARLY,
+};
+const struct http_params http_retained_params = {HTTP_ROWS(rows)};
 
 void
 http_retained_refuse(struct conn *c, struct http_conn *h, enum err err)
@@ -119,12 +98,18 @@ static const struct solo_call retained_call = {.standing = on_page};
 enum err
 http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_retained_params, &a))
+        return ERR_OK;
+    h->is_early = a.value[EARLY].number;
     uint8_t              room[HTTP_HEAD_BYTES_MAX];
-    struct str           filter, from;
-    const struct server *s     = conn_server(c);
-    const char          *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
-    struct http_problem  p     = wrong ? (struct http_problem){400, "bad_parameter", wrong}
-                                       : read_request(c, ask, room, &filter, &from);
+    struct str           filter, from = a.value[FROM].text;
+    const struct server *s = conn_server(c);
+    struct http_problem  p = http_read_filter(ask->param, room, &filter);
+    if (p.status == 0 && !conn_may_subscribe(c, filter))
+        p = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
+    if (p.status == 0 && is_too_long(from))
+        p = (struct http_problem){400, "bad_parameter", WRONG_FROM};
     if (p.status) {
         http_reply_problem(c, h, p.status, p.code, p.detail);
         return ERR_OK;

@@ -10,98 +10,45 @@
 #include "front/access.h"
 #include "front/cluster.h"
 #include "front/http/http_feature.h"
-#include "front/http/http_param.h"
 #include "front/inquiry.h"
 #include "front/render.h"
 
 #include <stdio.h>
 
-enum { SESSIONS = 100 };
+/* ---- requests ---- */
 
-#define BAD_PERCENT "a % in a parameter must be followed by two hex digits"
-
-/* ---- requests ----
- *
- * The functions that read parameters return NULL, or the error message. */
-
-static bool
-is_other_limit(struct str value, const void *ctx)
-{
-    const struct inquiry *defaults = ctx;
-    uint64_t              n;
-    return str_to_u64(value, &n) && n >= 1 && n <= INQUIRY_ROWS_MAX && n != defaults->limit;
-}
-
-static bool
-is_later_part(struct str value, const void *ctx)
-{
-    uint64_t n;
-    (void)ctx;
-    return str_to_u64(value, &n) && n > 0;
-}
-
-static bool
-is_on(struct str value, const void *ctx)
-{
-    (void)ctx;
-    return str_eq(value, STR("1"));
-}
-
-/* Adds `flag` to *flags if the parameter is 1.  Returns false if it is neither 0 nor 1. */
-static bool
-read_flag(struct str query, struct str name, uint64_t flag, uint64_t *flags)
-{
-    struct str value;
-    if (!http_query_find(query, name, &value) || str_eq(value, STR("0")))
-        return true;
-    *flags |= flag;
-    return is_on(value, NULL);
-}
-
-/* Reads the parameters that both lists have.  The search text is decoded into `room`. */
-static const char *
-read_list_query(struct str query, uint8_t *room, struct inquiry *q)
-{
-    static const struct http_param known[] = {HTTP_PARAM("limit", is_other_limit),
-                                              HTTP_PARAM("search", http_param_is_not_empty)};
-    struct str                     value;
-    const char *typo = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, q);
-    if (typo)
-        return typo;
-    if (http_query_find(query, STR("limit"), &value) &&
-        (!str_to_u64(value, &q->limit) || q->limit < 1 || q->limit > INQUIRY_ROWS_MAX))
-        return "limit must be a number from 1 to 1000";
-    if (!read_flag(query, STR("all"), INQUIRY_ALL, &q->flags))
-        return "all must be 0 or 1";
-    if (http_query_find(query, STR("search"), &value) &&
-        http_url_decode(value, room, &q->text) != ERR_OK)
-        return BAD_PERCENT;
-    return NULL;
-}
-
-static const char *
-read_sessions_query(struct str query, uint8_t *room, struct inquiry *q)
-{
-    static const struct http_param known[] = {HTTP_PARAM("from", is_later_part),
-                                              HTTP_PARAM("client", http_param_is_not_empty)};
-    struct str                     value;
-    const char *wrong = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, NULL);
-    if (!wrong)
-        wrong = read_list_query(query, room, q);
-    if (wrong)
-        return wrong;
-    if (http_query_find(query, STR("from"), &value) && !str_to_u64(value, &q->from))
-        return "from must be the `next` of the part before";
-    if (!read_flag(query, STR("ended"), INQUIRY_ENDED, &q->flags))
-        return "ended must be 0 or 1";
-    if (!http_query_find(query, STR("client"), &value))
-        return NULL;
-    if (q->text.n > 0)
-        return "give either client or search, not both";
-    q->flags |= INQUIRY_EXACT;
-    q->limit = MEMBERS_MAX;
-    return http_url_decode(value, room, &q->text) == ERR_OK ? NULL : BAD_PERCENT;
-}
+enum { LIMIT, SEARCH, ALL, FROM, CLIENT, ENDED };
+static const struct http_param session_rows[] = {
+    [LIMIT] = HTTP_PARAM("limit", NUMBER, "the most sessions; 100 by default", .min = 1,
+                         .max = INQUIRY_ROWS_MAX, .preset = 100, .has_near_misses = true),
+    [SEARCH] =
+        HTTP_PARAM("search", NAME, "any part of a client id, user, address or reason for leaving",
+                   .is_single = true, .has_near_misses = true),
+    [ALL]    = HTTP_PARAM("all", FLAG, "1 asks all brokers"),
+    [FROM]   = HTTP_PARAM("from", NUMBER, HTTP_FROM_HELP, .has_near_misses = true,
+                          .wrong = "from must be the `next` of the part before"),
+    [CLIENT] = HTTP_PARAM("client", NAME, "show only the session with this client id",
+                          .is_single = true, .has_near_misses = true),
+    [ENDED]  = HTTP_PARAM("ended", FLAG, "1 also lists recent clients whose sessions have ended"),
+};
+static const struct http_param refusal_rows[] = {
+    [LIMIT] =
+        HTTP_PARAM("limit", NUMBER, "the most refusals; 1000 by default", .min = 1,
+                   .max = INQUIRY_ROWS_MAX, .preset = INQUIRY_ROWS_MAX, .has_near_misses = true),
+    [SEARCH] = HTTP_PARAM("search", NAME, "any part of a client id, user, address, subject or code",
+                          .is_single = true, .has_near_misses = true),
+    [ALL]    = HTTP_PARAM("all", FLAG, "1 asks all brokers"),
+};
+enum { END };
+static const struct http_param kick_rows[] = {
+    [END] = HTTP_PARAM("end", FLAG, "1 also ends the session", .is_single = true,
+                       .has_near_misses = true),
+};
+const struct http_params http_sessions_params = {
+    HTTP_ROWS(session_rows), .bad_escape = {400, "bad_parameter", HTTP_BAD_ESCAPE}};
+const struct http_params http_refusals_params = {
+    HTTP_ROWS(refusal_rows), .bad_escape = {400, "bad_parameter", HTTP_BAD_ESCAPE}};
+const struct http_params http_kick_params = {HTTP_ROWS(kick_rows)};
 
 static enum err
 start_inquiry(struct conn *c, const char *wrong, const struct inquiry *q, inquiry_done *done)
@@ -115,6 +62,60 @@ start_inquiry(struct conn *c, const char *wrong, const struct inquiry *q, inquir
         http_reply_problem(c, conn_state(c), 503, "too_many",
                            "too many requests about clients wait for other brokers: try again");
     return ERR_OK;
+}
+
+/* The inquiry with spaces, which follows if a text with '+' finds nothing. */
+struct second_try {
+    struct inquiry inquiry; /* its text follows the struct */
+    inquiry_done  *done;
+    bool           is_due;
+};
+
+static void
+on_first_try(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
+             uint32_t count)
+{
+    struct second_try *t = ((struct http_conn *)conn_state(c))->call_state;
+    t->is_due            = true;
+    for (uint32_t i = 0; i < count; i++)
+        t->is_due &= broker[i].answer.rows.n == 0;
+    if (t->is_due)
+        conn_again(c);
+    else
+        t->done(c, q, broker, count);
+}
+
+/* The answer ends the call, perhaps before server_inquire() has finished with the inquiry. */
+static void
+start_second_try(struct conn *c, struct http_conn *h)
+{
+    struct second_try *t = h->call_state;
+    if (!t->is_due)
+        return;
+    h->call = NULL;
+    (void)start_inquiry(c, NULL, &t->inquiry, t->done);
+    mem_free(t);
+}
+
+static void
+free_second_try(struct http_conn *h)
+{
+    mem_free(h->call_state);
+}
+
+static enum err
+start_search(struct conn *c, struct http_conn *h, struct inquiry *q, const struct http_value *name,
+             inquiry_done *done)
+{
+    static const struct solo_call call = {.resume = start_second_try, .close = free_second_try};
+    q->text                            = name->text;
+    if (name->spaced.p) {
+        struct second_try *t = h->call_state = mem_new(sizeof *t + name->spaced.n);
+        *t                                   = (struct second_try){*q, done, false};
+        t->inquiry.text = str_copy(&(uint8_t *){(uint8_t *)(t + 1)}, name->spaced);
+        h->call         = &call;
+    }
+    return start_inquiry(c, NULL, q, name->spaced.p ? on_first_try : done);
 }
 
 /* ---- answers ---- */
@@ -219,10 +220,17 @@ on_sessions(struct conn *c, const struct inquiry *q, const struct inquired_broke
 enum err
 http_sessions(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    uint8_t        room[HTTP_HEAD_BYTES_MAX];
-    struct inquiry q = {.kind = INQUIRY_SESSIONS, .limit = SESSIONS};
-    (void)h;
-    return start_inquiry(c, read_sessions_query(ask->request->query, room, &q), &q, on_sessions);
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_sessions_params, &a))
+        return ERR_OK;
+    bool           is_exact = a.value[CLIENT].text.p;
+    struct inquiry q        = {.kind = INQUIRY_SESSIONS, .from = a.value[FROM].number};
+    q.limit                 = is_exact ? MEMBERS_MAX : a.value[LIMIT].number;
+    q.flags                 = (a.value[ALL].number ? INQUIRY_ALL : 0) |
+              (a.value[ENDED].number ? INQUIRY_ENDED : 0) | (is_exact ? INQUIRY_EXACT : 0);
+    if (is_exact && a.value[SEARCH].text.n > 0)
+        return start_inquiry(c, "give either client or search, not both", &q, on_sessions);
+    return start_search(c, h, &q, &a.value[is_exact ? CLIENT : SEARCH], on_sessions);
 }
 
 /* ---- GET /refusals ---- */
@@ -261,10 +269,12 @@ on_refusals(struct conn *c, const struct inquiry *q, const struct inquired_broke
 enum err
 http_refusals(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    uint8_t        room[HTTP_HEAD_BYTES_MAX];
-    struct inquiry q = {.kind = INQUIRY_REFUSALS, .limit = INQUIRY_ROWS_MAX};
-    (void)h;
-    return start_inquiry(c, read_list_query(ask->request->query, room, &q), &q, on_refusals);
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_refusals_params, &a))
+        return ERR_OK;
+    struct inquiry q = {.kind = INQUIRY_REFUSALS, .limit = a.value[LIMIT].number};
+    q.flags          = a.value[ALL].number ? INQUIRY_ALL : 0;
+    return start_search(c, h, &q, &a.value[SEARCH], on_refusals);
 }
 
 /* ---- DELETE /sessions/{id} ---- */
@@ -305,18 +315,17 @@ on_kicked(struct conn *c, const struct inquiry *q, const struct inquired_broker 
 enum err
 http_kick(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    static const struct http_param known = HTTP_PARAM("end", is_on);
-    uint8_t                        room[HTTP_HEAD_BYTES_MAX];
-    uint64_t                       ends = 0;
-    struct inquiry                 q    = {.flags = INQUIRY_ALL, .admin = conn_user(c)};
-    const char *wrong = http_near_miss(ask->request->query, STR(""), &known, 1, NULL);
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_kick_params, &a))
+        return ERR_OK;
+    uint8_t        room[HTTP_HEAD_BYTES_MAX];
+    struct inquiry q     = {.flags = INQUIRY_ALL, .admin = conn_user(c)};
+    const char    *wrong = NULL;
     (void)h;
-    if (!read_flag(ask->request->query, STR("end"), 1, &ends))
-        wrong = "end must be 0 or 1";
     if (http_url_decode(ask->param, room, &q.text) != ERR_OK || q.text.n == 0)
         wrong = "the path must end with a client id, in which a % is followed by two hex digits";
     if (q.admin.n == 0)
         q.admin = conn_is_anonymous(c) ? STR("anonymous") : STR("local-admin");
-    q.kind = ends ? INQUIRY_END : INQUIRY_KICK;
+    q.kind = a.value[END].number ? INQUIRY_END : INQUIRY_KICK;
     return start_inquiry(c, wrong, &q, on_kicked);
 }

@@ -1,11 +1,23 @@
 /* http_sizes.c - GET /sizes: the stored bytes of topics, summed by their first levels. */
 #include "front/http/http.h"
 
-#include "codec/http_url.h"
 #include "front/render.h"
 #include "front/topic_sizes.h"
 
-enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000 };
+enum { PREFIX, LEVELS, LIMIT, ESTIMATE };
+static const struct http_param rows[] = {
+    [PREFIX] = HTTP_PARAM("prefix", SPACED, "sum only the topics that begin with this text",
+                          .max = TOPIC_BYTES_MAX, .is_single = true,
+                          .wrong = "prefix must be percent-encoded, and have at most 512 bytes"),
+    [LEVELS] =
+        HTTP_PARAM("levels", NUMBER, "sum by this many levels after the prefix; 1 by default",
+                   .min = 1, .max = TOPIC_LEVELS_MAX, .preset = 1),
+    [LIMIT]    = HTTP_PARAM("limit", NUMBER, "the most rows; 100 by default", .min = 1, .max = 1000,
+                            .preset = 100),
+    [ESTIMATE] = HTTP_PARAM("estimate", FLAG,
+                            "1 reads only a sample of a long log, which takes about a second"),
+};
+const struct http_params http_sizes_params = {HTTP_ROWS(rows)};
 
 static void
 render_sums(struct buf *out, uint64_t messages, uint64_t bytes)
@@ -42,41 +54,17 @@ send_sizes(struct conn *c, const struct topic_sizes *sizes)
     http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
 }
 
-/* Leaves *number as it is if the parameter is missing. */
-static bool
-read_number(struct str query, struct str name, uint32_t most, uint32_t *number)
-{
-    struct str text;
-    uint64_t   value = *number;
-    if (http_query_find(query, name, &text) && !str_to_u64(text, &value))
-        return false;
-    *number = (uint32_t)value;
-    return value >= 1 && value <= most;
-}
-
 enum err
 http_sizes(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    uint8_t          room[HTTP_HEAD_BYTES_MAX];
-    struct str       query = ask->request->query, prefix, estimate = STR("0");
-    struct sizes_ask sizes = {STR(""), .levels = 1, .limit = LIMIT_DEFAULT, .answer = send_sizes};
-    const char      *wrong = NULL;
-    if (http_query_find(query, STR("prefix"), &prefix) &&
-        (http_url_decode(prefix, room, &sizes.prefix) != ERR_OK ||
-         sizes.prefix.n > TOPIC_BYTES_MAX))
-        wrong = "prefix must be percent-encoded, and have at most 512 bytes";
-    else if (!read_number(query, STR("levels"), TOPIC_LEVELS_MAX, &sizes.levels))
-        wrong = "levels must be a number from 1 to 32";
-    else if (!read_number(query, STR("limit"), LIMIT_MAX, &sizes.limit))
-        wrong = "limit must be a number from 1 to 1000";
-    else if (http_query_find(query, STR("estimate"), &estimate) && !str_eq(estimate, STR("0")) &&
-             !str_eq(estimate, STR("1")))
-        wrong = "estimate must be 0 or 1";
-    sizes.may_estimate = str_eq(estimate, STR("1"));
-    enum err e         = wrong ? ERR_INVALID : server_topic_sizes(c, &sizes);
-    if (wrong)
-        http_reply_problem(c, h, 400, "bad_parameter", wrong);
-    else if (e == ERR_BUSY)
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_sizes_params, &a))
+        return ERR_OK;
+    const struct sizes_ask sizes = {
+        http_value_or(&a.value[PREFIX], ""), (uint32_t)a.value[LEVELS].number,
+        (uint32_t)a.value[LIMIT].number, a.value[ESTIMATE].number, send_sizes};
+    enum err e = server_topic_sizes(c, &sizes);
+    if (e == ERR_BUSY)
         http_reply_problem(c, h, 503, "too_many",
                            "the broker is summing the sizes for another request: try again soon");
     else if (e != ERR_OK)

@@ -8,10 +8,9 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "codec/http_url.h"
+#include "core/topics/filter.h"
 #include "front/access.h"
 #include "front/http/http_feature.h"
-#include "front/http/http_param.h"
 #include "front/render.h"
 
 enum {
@@ -31,46 +30,28 @@ struct http_topics {
 
 /* ---- the request ---- */
 
-/* Appends the decoded parameter `name` to `to`, if the query in[0] or the form body in[1] has it.
- * Returns INVALID after it has answered the request with an error. */
-static enum err
-read_text(struct conn *c, struct http_conn *h, const struct str in[2], struct str name,
-          struct buf *to)
+static bool
+is_filter(struct str value, const struct http_arguments *a)
 {
-    struct str value, text;
-    uint8_t   *room;
-    if (!http_query_find(in[0], name, &value) && !http_query_find(in[1], name, &value))
-        return ERR_OK;
-    CHECK(buf_room(to, value.n + 1, &room) == ERR_OK);
-    if (http_url_decode(value, room, &text) != ERR_OK) {
-        http_reply_problem(c, h, 400, "bad_request",
-                           "a % in a parameter must be followed by two hex digits");
-        return ERR_INVALID;
-    }
-    if (text.p == room)
-        buf_grew(to, text.n);
-    else
-        render(to, text);
-    return ERR_OK;
+    (void)a;
+    return !client_filter_problem(value);
 }
 
-static enum err
-read_limit(struct conn *c, struct http_conn *h, const struct str in[2], struct http_topics *t)
-{
-    struct str value;
-    uint64_t   n = 0;
-    t->left      = UINT32_MAX;
-    t->limited   = http_query_find(in[0], STR("limit"), &value) ||
-                 http_query_find(in[1], STR("limit"), &value);
-    if (!t->limited)
-        return ERR_OK;
-    if (!str_to_u64(value, &n) || n < 1) {
-        http_reply_problem(c, h, 400, "bad_parameter", "limit must be a number, 1 or more");
-        return ERR_INVALID;
-    }
-    t->left = n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
-    return ERR_OK;
-}
+enum { FILTER, PREFIX, AFTER, LIMIT, EARLY };
+static const struct http_param rows[] = {
+    [FILTER] =
+        HTTP_PARAM("filter", FILTER, "read the messages of up to 16 filters instead of the list",
+                   .is_list = true, .has_near_misses = true, .changes_result = is_filter),
+    [PREFIX] = HTTP_PARAM("prefix", SPACED, "list only the topics that begin with this text",
+                          .is_single = true, .has_near_misses = true),
+    [AFTER] =
+        HTTP_PARAM("after", SPACED, "continue the list after this topic", .has_near_misses = true),
+    [LIMIT] =
+        HTTP_PARAM("limit", NUMBER, "the most topics, or messages (up to 10000; 1000 by default)",
+                   .min = 1, .has_near_misses = true),
+    [EARLY] = HTTP_PARAM_EARLY,
+};
+const struct http_params http_topics_params = {HTTP_ROWS(rows), .form = FORM_ANNOUNCED};
 
 static void
 retry_part_later(struct conn *c, struct http_conn *h)
@@ -131,26 +112,18 @@ static const struct solo_call list_call = {
     .deadline = request_part, .ousted = http_call_abort, .close = free_list};
 
 void
-http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form)
+http_topics_begin(struct conn *c, struct http_conn *h, const struct http_arguments *a)
 {
-    const struct str in[2] = {query, form};
-    bool             is_early;
-    const char      *wrong = http_param_read_early(query, form, &is_early);
-    if (wrong) {
-        http_reply_problem(c, h, 400, "bad_parameter", wrong);
-        return;
-    }
-    h->call             = &list_call;
-    h->topics           = mem_new(sizeof *h->topics);
-    h->topics->is_early = is_early;
-    buf_init(&h->topics->prefix, 0);
-    buf_init(&h->topics->after, 0);
+    struct http_topics *t = h->topics = mem_new(sizeof *t);
+    uint64_t            limit         = a->value[LIMIT].number;
+    h->call                           = &list_call;
+    t->is_early                       = a->value[EARLY].number;
+    t->limited                        = limit > 0;
+    t->left = t->limited && limit < UINT32_MAX ? (uint32_t)limit : UINT32_MAX;
+    render(&t->prefix, http_value_or(&a->value[PREFIX], ""));
+    render(&t->after, http_value_or(&a->value[AFTER], ""));
     buf_reset(&h->text);
-    if (read_text(c, h, in, STR("prefix"), &h->topics->prefix) != ERR_OK ||
-        read_text(c, h, in, STR("after"), &h->topics->after) != ERR_OK ||
-        read_limit(c, h, in, h->topics) != ERR_OK)
-        http_call_end(h);
-    else if (h->topics->after.n > 0 && !conn_may_read(c, buf_str(&h->topics->after)))
+    if (h->topics->after.n > 0 && !conn_may_read(c, buf_str(&h->topics->after)))
         refuse_after(c, h);
     else
         request_part(c, h);

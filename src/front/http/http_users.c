@@ -31,22 +31,31 @@ http_users(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
+#define BAD_ESCAPE "a % must be followed by two hex digits"
+
+enum { PUBLISH, SUBSCRIBE, CLIENT_ID };
+static const struct http_param rows[] = {
+    [PUBLISH] =
+        HTTP_PARAM("publish", FILTER, "a topic; give either this or subscribe", .is_single = true),
+    [SUBSCRIBE] = HTTP_PARAM("subscribe", FILTER, "a topic or a filter", .is_single = true),
+    [CLIENT_ID] = HTTP_PARAM("client_id", NAME, "the MQTT client id, for rules that use it",
+                             .is_single = true),
+};
+const struct http_params http_user_check_params = {
+    HTTP_ROWS(rows), .bad_escape = {400, "bad_parameter", BAD_ESCAPE}};
+
 /* Returns NULL, or what is wrong with the request.  The strings in *q may point into `room`. */
 static const char *
-read_question(const struct http_ask *ask, uint8_t room[HTTP_HEAD_BYTES_MAX],
+read_question(const struct http_arguments *a, uint8_t room[HTTP_HEAD_BYTES_MAX],
               struct right_question *q)
 {
-    struct str query = ask->request->query, topic, filter, client;
-    q->is_publish    = http_query_find(query, STR("publish"), &topic);
-    if (q->is_publish == http_query_find(query, STR("subscribe"), &filter))
+    q->is_publish = a->value[PUBLISH].text.p;
+    q->topic      = a->value[q->is_publish ? PUBLISH : SUBSCRIBE].text;
+    q->client     = http_value_or(&a->value[CLIENT_ID], "");
+    if (!a->value[PUBLISH].text.p == !a->value[SUBSCRIBE].text.p)
         return "give either ?publish=TOPIC or ?subscribe=FILTER";
-    if (!http_query_find(query, STR("client_id"), &client))
-        client = STR("");
-    if (http_url_decode(ask->param, room, &q->user) != ERR_OK ||
-        http_url_decode(client, room + ask->param.n, &q->client) != ERR_OK ||
-        http_url_decode(q->is_publish ? topic : filter, room + ask->param.n + client.n,
-                        &q->topic) != ERR_OK)
-        return "a % must be followed by two hex digits";
+    if (http_url_decode(a->ask->param, room, &q->user) != ERR_OK)
+        return BAD_ESCAPE;
     if (!utf8_is_valid(q->client))
         return "client_id must be UTF-8";
     return q->is_publish ? client_topic_problem(q->topic) : client_filter_problem(q->topic);
@@ -59,7 +68,10 @@ http_user_check(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     uint8_t                  room[HTTP_HEAD_BYTES_MAX];
     struct right_question    question;
     struct buf               reason, *out = &h->text;
-    const char              *problem = read_question(ask, room, &question);
+    struct http_arguments    a;
+    if (!http_params_read(c, ask, &http_user_check_params, &a))
+        return ERR_OK;
+    const char *problem = read_question(&a, room, &question);
     if (problem) {
         http_reply_problem(c, h, 400, "bad_parameter", problem);
         return ERR_OK;
@@ -67,6 +79,12 @@ http_user_check(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     buf_init(&reason, 0);
     buf_reset(out);
     enum right_extent extent = server_explain_right(conn_server(c), &question, &reason);
+    question.client          = a.value[CLIENT_ID].spaced;
+    if (question.client.p && server_explain_right(conn_server(c), &question, out) > extent) {
+        buf_reset(&reason);
+        extent = server_explain_right(conn_server(c), &question, &reason);
+    }
+    buf_reset(out);
     buf_sayf(out, "{\"allowed\":\"%s\",\"reason\":", extent_name[extent]);
     render_text(out, buf_str(&reason));
     render(out, STR("}\n"));

@@ -6,12 +6,10 @@
 #include "front/http/http.h"
 
 #include "base/mem.h"
-#include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
-#include "front/http/http_param.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -142,26 +140,26 @@ on_retained(struct conn *c, struct http_conn *h, enum err err, const struct page
 static const struct solo_call values_call = {
     .latest = on_latest, .standing = on_retained, .ousted = http_call_abort, .close = free_values};
 
+enum { TOPIC, EARLY };
+static const struct http_param rows[] = {
+    [TOPIC] = HTTP_PARAM("topic", FILTER, "up to 100 topics", .is_required = true, .is_list = true),
+    [EARLY] = HTTP_PARAM_EARLY,
+};
+const struct http_params http_values_params = {HTTP_ROWS(rows)};
+
 static struct http_problem
-read_topics(struct str query, struct http_values *v)
+read_topics(const struct http_value *topics, struct http_values *v)
 {
     uint8_t *room = v->room;
-    for (struct str key, raw; http_query_next(&query, &key, &raw);) {
-        if (!http_query_key_is(key, STR("topic")))
-            continue;
+    HTTP_VALUES_EACH (topic, topics) {
         if (v->count == VALUES_MAX)
             return (struct http_problem){
                 400, "bad_parameter",
                 "a request takes at most 100 topics: ask for the others in a second one"};
-        struct str topic;
-        if (http_filter_decode(raw, room, &topic) != ERR_OK)
-            return (struct http_problem){400, "bad_request",
-                                         "a % in a parameter must be followed by two hex digits"};
-        const char *wrong = client_topic_problem(topic);
+        const char *wrong = client_topic_problem(topic->text);
         if (wrong)
             return (struct http_problem){400, "bad_topic", wrong};
-        v->topic[v->count++] = topic;
-        room += topic.n;
+        v->topic[v->count++] = str_copy(&room, topic->text);
     }
     if (v->count == 0)
         return (struct http_problem){404, "not_found",
@@ -172,11 +170,13 @@ read_topics(struct str query, struct http_values *v)
 enum err
 http_values(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    const char         *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_values_params, &a))
+        return ERR_OK;
+    h->is_early           = a.value[EARLY].number;
     struct http_values *v = h->call_state = mem_new(sizeof *v);
     h->call                               = &values_call;
-    const struct http_problem problem = wrong ? (struct http_problem){400, "bad_parameter", wrong}
-                                              : read_topics(ask->request->query, v);
+    const struct http_problem problem     = read_topics(&a.value[TOPIC], v);
     if (problem.status == 0) {
         continue_lookups(c, h);
     } else {

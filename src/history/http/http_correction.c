@@ -4,7 +4,6 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
 #include "front/decimal.h"
@@ -40,30 +39,6 @@ http_correction_admit(struct conn *c)
     if (p.status != 0)
         http_reply_problem_with(c, conn_state(c), &p, NULL);
     return p.status == 0;
-}
-
-bool
-http_correction_parse(struct conn *c, struct str form, const char *const *names, struct str *values,
-                      uint8_t *room)
-{
-    struct buf detail   = {0};
-    bool       is_valid = true;
-    for (struct str key, raw; is_valid && http_query_next(&form, &key, &raw); room += raw.n) {
-        size_t i = 0;
-        while (names[i] && !http_query_key_is(key, str_of(names[i])))
-            i++;
-        is_valid = names[i] && !values[i].p &&
-                   http_url_decode(raw.n > 0 ? raw : STR(""), room, &values[i]) == ERR_OK;
-    }
-    if (is_valid)
-        return true;
-    buf_sayf(&detail,
-             "a parameter is unknown, repeated or wrongly encoded, so nothing was changed: use");
-    for (size_t i = 0; names[i]; i++)
-        buf_sayf(&detail, " %s%c", names[i], names[i + 1] ? ',' : '\0');
-    http_correction_refuse(c, (const char *)detail.p);
-    buf_fini(&detail);
-    return false;
 }
 
 bool
@@ -163,10 +138,39 @@ http_correction_read(struct conn *c, struct correction_read *r, struct str topic
     return http_range_continue(c, &range, &r->visitor);
 }
 
+enum err
+http_correction_spell(struct conn *c, struct correction_read *r, struct str topic,
+                      struct str *field, struct spelling *s)
+{
+    if (!s->spaced.p)
+        return ERR_OK;
+    if (s->read_count > 0)
+        s->exists[s->read_count - 1] =
+            r->tally.first_ms < FAR_MS ||
+            renames_find(server_renames(conn_server(c)),
+                         (struct series_name){.topic = topic, .field = r->set.field[0]});
+    if (s->read_count < 2) {
+        r->set.need        = NEEDS_MESSAGES;
+        r->set.field[0]    = s->read_count++ == 0 ? *field : s->spaced;
+        r->set.field_count = 1;
+        return http_correction_read(c, r, topic, (struct span){TIME_MS_MIN, TIME_MS_MAX}, 1)
+                   ? ERR_MORE
+                   : ERR_REFUSED;
+    }
+    if (s->exists[0] && s->exists[1]) {
+        http_correction_refuse(c, CORRECTION_AMBIGUOUS);
+        return ERR_REFUSED;
+    }
+    *field    = s->exists[0] || (s->prefers_plus && !s->exists[1]) ? *field : s->spaced;
+    s->spaced = (struct str){0};
+    return ERR_OK;
+}
+
 /* ---- removing readings ---- */
 
 struct removal {
     struct correction_read read;
+    struct spelling        spelling;
     struct delete_request  request; /* its texts follow the struct */
 };
 
@@ -237,46 +241,71 @@ continue_removal(struct conn *c, struct removal *r)
     return false;
 }
 
+/* Returns true if a read has begun. */
+static bool
+begin_removal(struct conn *c, struct removal *r)
+{
+    enum err e =
+        http_correction_spell(c, &r->read, r->request.filter, &r->request.field, &r->spelling);
+    if (e != ERR_OK)
+        return e == ERR_MORE;
+    r->read.set.field[0]    = r->request.field;
+    r->read.set.field_count = 1;
+    r->read.set.need        = NEEDS_POINTS;
+    return http_correction_read(c, &r->read, r->request.filter,
+                                (struct span){r->request.since.ms, r->request.before.ms}, 1);
+}
+
 static void
 on_counted(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
     struct removal *r = (struct removal *)v;
-    if (http_range_end(c, result) && http_correction_admit(c) && continue_removal(c, r))
+    if (http_range_end(c, result) && http_correction_admit(c) &&
+        (r->spelling.spaced.p ? begin_removal : continue_removal)(c, r))
         return;
     series_fini(&r->read.set);
     mem_free(r);
 }
 
+enum { FIELD, SINCE, UNTIL, DRY_RUN };
+static const struct http_param rows[] = {
+    [FIELD] = HTTP_PARAM("field", NAME, "the path in a JSON body; without it, the whole body"),
+    [SINCE] =
+        HTTP_PARAM("since", TEXT, "the time of the first reading to remove", .is_required = true),
+    [UNTIL]   = HTTP_PARAM("until", TEXT, "readings from this time on stay", .is_required = true),
+    [DRY_RUN] = HTTP_PARAM("dry-run", FLAG, "1 only shows what would be removed"),
+};
+const struct http_params http_remove_readings_params = {
+    HTTP_ROWS(rows), CORRECTION_STRICT("field, since, until, dry-run")};
+
 static bool
-read_removal(struct conn *c, const struct http_ask *ask, struct delete_request *r, uint8_t *text)
+read_removal(struct conn *c, const struct http_ask *ask, struct removal *removal)
 {
-    enum { FIELD, SINCE, UNTIL, DRY_RUN, COUNT };
-    static const char *const names[COUNT + 1] = {"field", "since", "until", "dry-run"};
-    struct str               value[COUNT]     = {0}, topic;
-    uint8_t                  room[HTTP_HEAD_BYTES_MAX];
-    if (!http_correction_parse(c, ask->request->query, names, value, room + ask->param.n))
+    struct delete_request *r = &removal->request;
+    uint8_t                room[HTTP_HEAD_BYTES_MAX], *text = (uint8_t *)(removal + 1);
+    struct http_arguments  a;
+    if (!http_params_read(c, ask, &http_remove_readings_params, &a))
         return false;
-    const struct str field = value[FIELD].p ? value[FIELD] : STR("");
-    r->kind                = DELETE_READINGS;
-    r->is_dry_run          = str_eq(value[DRY_RUN], STR("1"));
+    struct str topic, field = http_value_or(&a.value[FIELD], "");
+    r->kind       = DELETE_READINGS;
+    r->is_dry_run = a.value[DRY_RUN].number;
     if (ask->body.n > 0)
         return http_correction_refuse(
             c, "this request takes no body: put its parameters into the URL");
-    if (value[DRY_RUN].p && !r->is_dry_run && !str_eq(value[DRY_RUN], STR("0")))
-        return http_correction_refuse(c, "dry-run must be 0 or 1");
     if (http_read_filter(ask->param, room, &topic).status != 0 || topic_problem(topic))
         return http_correction_refuse(
             c, "readings are removed from one topic at a time: name it without wildcards");
     if (field.n > FIELD_PATH_BYTES_MAX || !utf8_is_valid(field) || str_index(field, '\0') < field.n)
         return http_correction_refuse(
             c, "field must be a path of at most 256 bytes, such as ENERGY.Power");
-    if (!value[SINCE].p || !value[UNTIL].p)
+    if (!a.value[SINCE].text.p || !a.value[UNTIL].text.p)
         return http_correction_refuse(c,
                                       "give the span of the readings, with both since and until");
-    r->filter = str_copy(&text, topic);
-    r->field  = str_copy(&text, field);
-    return http_correction_parse_time(c, value[SINCE], &r->since) &&
-           http_correction_parse_time(c, value[UNTIL], &r->before) &&
+    r->filter                = str_copy(&text, topic);
+    r->field                 = str_copy(&text, field);
+    removal->spelling.spaced = str_copy(&text, a.value[FIELD].spaced);
+    return http_correction_parse_time(c, a.value[SINCE].text, &r->since) &&
+           http_correction_parse_time(c, a.value[UNTIL].text, &r->before) &&
            (r->since.ms < r->before.ms ||
             http_correction_refuse(c, "the span ends before it begins, or is empty: until must be "
                                       "later than since (a duration counts back from now)"));
@@ -287,16 +316,10 @@ http_remove_readings(struct conn *c, struct http_conn *h, const struct http_ask 
 {
     if (http_delete_must_wait(c, h))
         return ERR_BUSY;
-    struct removal *r = mem_new(sizeof *r + TOPIC_BYTES_MAX + FIELD_PATH_BYTES_MAX);
-    bool            is_valid =
-        read_removal(c, ask, &r->request, (uint8_t *)(r + 1)) && http_correction_admit(c);
-    r->read.visitor.done    = on_counted;
-    r->read.set.field[0]    = r->request.field;
-    r->read.set.field_count = 1;
-    r->read.set.need        = NEEDS_POINTS;
-    if (!is_valid ||
-        !http_correction_read(c, &r->read, r->request.filter,
-                              (struct span){r->request.since.ms, r->request.before.ms}, 1)) {
+    struct removal *r = mem_new(sizeof *r + TOPIC_BYTES_MAX + (size_t)2 * FIELD_PATH_BYTES_MAX);
+    bool            is_valid = read_removal(c, ask, r) && http_correction_admit(c);
+    r->read.visitor.done     = on_counted;
+    if (!is_valid || !begin_removal(c, r)) {
         series_fini(&r->read.set);
         mem_free(r);
     }

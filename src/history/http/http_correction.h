@@ -8,8 +8,9 @@
 struct tally {
     struct summary numbers;
     uint64_t       text_count;
-    int64_t        first_ms;   /* FAR_MS without readings; exact only with NEEDS_MESSAGES */
-    struct span    bare_times; /* of the rows that the read could not divide (history/series/split_row.h) */
+    int64_t        first_ms; /* FAR_MS without readings; exact only with NEEDS_MESSAGES */
+    struct span
+        bare_times; /* of the rows that the read could not divide (history/series/split_row.h) */
 };
 
 /* A read of one topic, as charts show it.  The caller zeroes the struct, sets visitor.done and the
@@ -24,15 +25,34 @@ struct correction_read {
     struct tally         tally;
 };
 
+/* These requests ignore no parameter, because a misspelt dry-run must not remove anything. */
+#define CORRECTION_USAGE                                                                           \
+    "a parameter is unknown, repeated or wrongly encoded, so nothing was changed: use "
+#define CORRECTION_STRICT(names)                                                                   \
+    .unknown = CORRECTION_USAGE names, .repeated = CORRECTION_USAGE names,                         \
+    .bad_escape = {400, "bad_parameter", CORRECTION_USAGE names}
+#define CORRECTION_AMBIGUOUS                                                                       \
+    "one field has '+' where another has a space, so nothing was changed: write %2B for '+', or "  \
+    "%20 for a space"
+
+/* The search for the field that a name with '+' means. */
+struct spelling {
+    struct str spaced; /* the field with spaces; p is NULL if the choice is made */
+    uint32_t   read_count;
+    bool       exists[2];    /* as it was sent, and with spaces */
+    bool       prefers_plus; /* if neither exists */
+};
+
+/* Replaces *field with s->spaced, unless the topic has a field with '+'.  Returns OK; MORE if a
+ * read has begun, after which the caller calls again; or REFUSED if it has answered the request, as
+ * it does if both fields exist. */
+enum err http_correction_spell(struct conn *c, struct correction_read *r, struct str topic,
+                               struct str *field, struct spelling *s);
+
 /* Each of these functions returns false if it has answered the request with an error. */
 
 /* Checks that the engine and all members can correct history. */
 bool http_correction_admit(struct conn *c);
-/* Decodes the form into `values`, which the caller has zeroed.  `names` ends with NULL, and `room`
- * has form.n bytes.  Unknown and repeated parameters are refused, because a misspelt dry-run must
- * not remove anything. */
-bool http_correction_parse(struct conn *c, struct str form, const char *const *names,
-                           struct str *values, uint8_t *room);
 /* Parses the value of a time parameter. */
 bool http_correction_parse_time(struct conn *c, struct str text, struct wall *time);
 bool http_correction_refuse(struct conn *c, const char *detail);

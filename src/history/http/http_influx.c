@@ -5,7 +5,6 @@
 #include "front/http/http_range.h"
 
 #include "base/mem.h"
-#include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "front/access.h"
 #include "history/server/databases.h"
@@ -133,19 +132,21 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
 
 /* ---- the request ---- */
 
-/* Finds a parameter in the form or else in the URL, decodes it into *room, and moves *room
- * behind it. */
-static bool
-read_parameter(const struct http_ask *ask, struct str form, struct str name, uint8_t **room,
-               struct str *value)
-{
-    struct str raw = STR("");
-    if (!http_query_find(form, name, &raw))
-        (void)http_query_find(ask->request->query, name, &raw);
-    uint8_t *text = *room;
-    *room += raw.n;
-    return http_form_decode(raw, text, value) == ERR_OK;
-}
+enum { QUERY, DATABASE, EPOCH, VALUES };
+static const struct http_param rows[] = {
+    [QUERY] = HTTP_PARAM(
+        "q", SPACED, "statements in InfluxQL; a POST may have the parameters in a form instead"),
+    [DATABASE] = HTTP_PARAM("db", SPACED, "any name"),
+    [EPOCH]    = HTTP_PARAM("epoch", SPACED,
+                            "ns, u, ms, s, m or h: times are numbers of this unit, and not RFC 3339"),
+    [VALUES]   = HTTP_PARAM("params", SPACED, "a JSON object with the value of each $NAME"),
+    HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
+    HTTP_PARAM("p", RAW, "the user's secret"),
+};
+const struct http_params http_query_params = {
+    HTTP_ROWS(rows), .form = FORM_FIRST,
+    .bad_escape = {400, "bad_request",
+                   "a % in the URL or the form must be followed by two hex digits"}};
 
 /* As in InfluxDB, an unknown unit means nanoseconds. */
 static int64_t
@@ -197,20 +198,16 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
 enum err
 http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct influx_request request = {0};
-    struct str            epoch;
-    const struct str      form   = http_form_is_announced(ask) ? http_form_of(ask) : STR("");
-    const struct str      shown  = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
-    uint8_t              *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;
-    h->as.unread = form.n < ask->body.n;
-    if (!read_parameter(ask, shown, STR("q"), &room, &request.text) ||
-        !read_parameter(ask, shown, STR("params"), &room, &request.parameters) ||
-        !read_parameter(ask, shown, STR("db"), &room, &request.database) ||
-        !read_parameter(ask, shown, STR("epoch"), &room, &epoch)) {
-        http_reply_problem(c, h, 400, "bad_request",
-                           "a % in the URL or the form must be followed by two hex digits");
-    } else if (form.n > shown.n || request.text.n + request.parameters.n + request.database.n >
-                                       INFLUX_QUERY_BYTES_MAX) {
+    struct http_arguments a    = {0};
+    const struct str      form = http_form_is_announced(ask) ? http_form_of(ask) : STR("");
+    h->as.unread               = form.n < ask->body.n;
+    if (form.n <= HTTP_FORM_BYTES_MAX && !http_params_read(c, ask, &http_query_params, &a))
+        return ERR_OK;
+    struct influx_request request = {.text       = http_value_or(&a.value[QUERY], ""),
+                                     .parameters = http_value_or(&a.value[VALUES], ""),
+                                     .database   = http_value_or(&a.value[DATABASE], "")};
+    if (form.n > HTTP_FORM_BYTES_MAX ||
+        request.text.n + request.parameters.n + request.database.n > INFLUX_QUERY_BYTES_MAX) {
         http_reply_problem(c, h, 413, "body_too_large", "a query may have 64 KiB: split it");
     } else if (str_trim(request.text).n == 0) {
         http_reply_problem(c, h, 400, "bad_query",
@@ -218,10 +215,9 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                                           "form, so put q into the URL"
                                         : "missing required parameter \"q\"");
     } else {
-        request.epoch_ns = find_epoch_ns(epoch);
+        request.epoch_ns = find_epoch_ns(http_value_or(&a.value[EPOCH], ""));
         begin_query(c, h, &request);
     }
-    mem_free(memory);
     return ERR_OK;
 }
 
@@ -241,12 +237,19 @@ send_version(struct conn *c, struct http_conn *h, struct str json)
     http_reply(c, h, &said);
 }
 
+enum { VERBOSE };
+static const struct http_param ping_rows[] = {
+    [VERBOSE] = HTTP_PARAM("verbose", RAW, "true: answer with the version as JSON"),
+};
+const struct http_params http_ping_params = {HTTP_ROWS(ping_rows)};
+
 enum err
 http_ping(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct str verbose;
-    bool       is_verbose = http_query_find(ask->request->query, STR("verbose"), &verbose) &&
-                      str_eq(verbose, STR("true"));
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_ping_params, &a))
+        return ERR_OK;
+    bool is_verbose = str_eq(a.value[VERBOSE].text, STR("true"));
     send_version(c, h, is_verbose ? STR("{\"version\":\"" INFLUX_VERSION "\"}\n") : STR(""));
     return ERR_OK;
 }

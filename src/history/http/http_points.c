@@ -1,7 +1,6 @@
 #include "history/http/http_points.h"
 
 #include "base/mem.h"
-#include "codec/http_url.h"
 #include "front/access.h"
 #include "front/http/gzip.h"
 #include "history/server/offers.h"
@@ -44,7 +43,7 @@ struct http_points {
     bool                is_denied; /* for some line */
     struct buf          malformed; /* quotes the first of those lines */
     struct http_problem failure;   /* ends the write; status 0: none */
-    uint8_t             names[2][PARAMETER_BYTES];
+    uint8_t             names[2 * PARAMETER_BYTES];
 };
 
 static void
@@ -369,14 +368,31 @@ static const struct solo_call write_call = {.answer = on_stored,
 
 /* ---- the request ---- */
 
-static bool
-read_parameter(struct str query, const char *name, uint8_t room[PARAMETER_BYTES], struct str *value)
-{
-    struct str raw;
-    if (!http_query_find(query, str_of(name), &raw))
-        raw = STR("");
-    return raw.n <= PARAMETER_BYTES && http_form_decode(raw, room, value) == ERR_OK;
-}
+#define BOUNDS                                                                                     \
+    .max   = PARAMETER_BYTES,                                                                      \
+    .wrong = "a parameter is too long, or has a % that is not followed by two hex digits"
+
+enum { DATABASE, POLICY, PRECISION };
+static const struct http_param rows[] = {
+    [DATABASE]  = HTTP_PARAM("db", SPACED, "the database", BOUNDS, .is_required = true),
+    [POLICY]    = HTTP_PARAM("rp", SPACED, "the retention policy; the default is autogen", BOUNDS),
+    [PRECISION] = HTTP_PARAM("precision", SPACED,
+                             "the unit of the times: ns (the default), us, ms, s, m or h", BOUNDS),
+    HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
+    HTTP_PARAM("p", RAW, "the user's secret"),
+};
+static const struct http_param bucket_rows[] = {
+    [DATABASE] =
+        HTTP_PARAM("bucket", SPACED, "DATABASE or DATABASE/POLICY", BOUNDS, .is_required = true),
+    [POLICY]    = HTTP_PARAM("rp", SPACED, NULL, BOUNDS),
+    [PRECISION] = HTTP_PARAM("precision", SPACED,
+                             "the unit of the times: ns (the default), us, ms, s, m or h", BOUNDS),
+    HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
+    HTTP_PARAM("p", RAW, "the user's secret"),
+    HTTP_PARAM("org", RAW, "ignored"),
+};
+const struct http_params http_points_params = {HTTP_ROWS(rows)};
+const struct http_params http_bucket_params = {HTTP_ROWS(bucket_rows)};
 
 /* Returns 0 for an unknown precision. */
 static int64_t
@@ -396,17 +412,17 @@ find_unit_ns(struct str precision)
 
 /* Returns NULL, or what is wrong.  A bucket is DATABASE or DATABASE/POLICY. */
 static const char *
-read_parameters(struct http_points *w, const struct http_request *r)
+read_parameters(struct http_points *w, const struct http_ask *ask)
 {
-    struct influx_key *key        = &w->parser.key;
-    bool               has_bucket = !str_eq(r->path, STR("/write"));
-    uint8_t            room[PARAMETER_BYTES];
-    struct str         precision;
-    if (!read_parameter(r->query, has_bucket ? "bucket" : "db", w->names[0], &key->database) ||
-        !read_parameter(r->query, "rp", w->names[1], &key->policy) ||
-        !read_parameter(r->query, "precision", room, &precision))
-        return "a parameter is too long, or has a % that is not followed by two hex digits";
-    if (has_bucket) {
+    struct influx_key    *key        = &w->parser.key;
+    bool                  has_bucket = !str_eq(ask->request->path, STR("/write"));
+    uint8_t              *room       = w->names;
+    struct http_arguments a;
+    if (!http_params_parse(NULL, ask, has_bucket ? &http_bucket_params : &http_points_params, &a))
+        return a.problem.detail;
+    key->database = str_copy(&room, a.value[DATABASE].text);
+    key->policy   = str_copy(&room, a.value[POLICY].text);
+    if (has_bucket && key->database.n > 0) {
         size_t slash    = str_index(key->database, '/');
         key->policy     = str_cut(key->database, slash + 1, key->database.n);
         key->database.n = slash;
@@ -415,7 +431,7 @@ read_parameters(struct http_points *w, const struct http_request *r)
         key->policy = STR(INFLUX_DEFAULT_POLICY);
     if (key->database.n == 0)
         return has_bucket ? "bucket is required" : "database is required";
-    w->parser.unit_ns = find_unit_ns(precision);
+    w->parser.unit_ns = find_unit_ns(http_value_or(&a.value[PRECISION], ""));
     return w->parser.unit_ns > 0 ? NULL : "invalid precision (use n, u, ms, s, m or h)";
 }
 
@@ -441,7 +457,7 @@ enum err
 http_points(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     struct http_points *w = h->call_state = mem_new(sizeof *w);
-    const char         *why               = read_parameters(w, ask->request);
+    const char         *why               = read_parameters(w, ask);
     struct str          coding;
     h->call    = &write_call;
     w->failure = why ? (struct http_problem){400, "bad_parameter", why}

@@ -16,14 +16,16 @@
 
 enum { NAME_BYTES_MAX = TOPIC_BYTES_MAX + 1 + FIELD_PATH_BYTES_MAX };
 
-/* Each phase is one read.  NAMING_OLD finds the fields of a whole topic. */
-enum rename_phase { SEARCHING_NEW, NAMING_OLD, COUNTING_OLD };
+/* Each phase but the first is one read.  NAMING_OLD finds the fields of a whole topic. */
+enum rename_phase { SPELLING, SEARCHING_NEW, NAMING_OLD, COUNTING_OLD };
 
 struct rename_request {
     struct correction_read read;
     enum rename_phase      phase;
     struct rename          rename;
-    uint8_t names[2 * NAME_BYTES_MAX], fields[SERIES_NAMED_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+    struct spelling        from, to;
+    bool                   has_time;
+    uint8_t names[2][2 * NAME_BYTES_MAX], fields[SERIES_NAMED_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
 };
 
 /* ---- answers ---- */
@@ -175,7 +177,18 @@ finish_rename(struct conn *c, const struct rename_request *r)
 static bool
 continue_rename(struct conn *c, struct rename_request *r)
 {
+    enum err e;
     switch (r->phase) {
+    case SPELLING:
+        e = http_correction_spell(c, &r->read, r->rename.from.topic, &r->rename.from.field,
+                                  &r->from);
+        r->to.prefers_plus = r->from.exists[0]; /* such a client does not encode '+' */
+        if (e == ERR_OK)
+            e = http_correction_spell(c, &r->read, r->rename.to.topic, &r->rename.to.field, &r->to);
+        if (e != ERR_OK)
+            return e == ERR_MORE;
+        return check_rename(c, &r->rename) &&
+               (r->has_time ? read_old_name(c, r) : search_new_name(c, r));
     case SEARCHING_NEW:
         r->rename.until_ms = time_min(r->rename.until_ms, r->read.tally.first_ms);
         return read_old_name(c, r);
@@ -204,26 +217,44 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
         free_request(r);
 }
 
-/* The name gets a copy of the text in `room`, which has NAME_BYTES_MAX. */
+enum { FROM, TO, AT };
+static const struct http_param rows[] = {
+    [FROM] = HTTP_PARAM("from", NAME, "the old name: TOPIC or TOPIC#FIELD", .is_required = true),
+    [TO]   = HTTP_PARAM("to", NAME, "the new name", .is_required = true),
+    [AT]   = HTTP_PARAM(
+          "at", TEXT, "the old name counts until this time; by default, the new one's first reading"),
+};
+const struct http_params http_rename_params      = {HTTP_ROWS(rows), .form = FORM_ALWAYS,
+                                                    CORRECTION_STRICT("from, to, at")};
+const struct http_params http_rename_undo_params = {rows, .count = TO, CORRECTION_STRICT("from")};
+
+/* Copies the name into `room`, which has 2 * NAME_BYTES_MAX, and sets *spaced if its field has a
+ * second spelling.  In its topic, a '+' is a space unless it is a whole level. */
 static bool
-read_name(struct conn *c, struct str text, uint8_t *room, struct series_name *name)
+read_name(struct conn *c, const struct http_value *v, uint8_t *room, struct series_name *name,
+          struct str *spaced)
 {
-    const char *wrong =
-        text.p ? series_name_parse(text, name)
-               : "a name is missing: a rename needs from and to, and its undoing needs from";
-    return wrong ? http_correction_refuse(c, wrong)
-                 : !series_name_parse(str_copy(&room, text), name);
+    if (!v->text.p)
+        return http_correction_refuse(
+            c, "a name is missing: a rename needs from and to, and its undoing needs from");
+    const struct str text = {room, str_cut(v->text, 0, NAME_BYTES_MAX + 1).n};
+    memcpy(room, v->text.p, text.n);
+    size_t end = str_index(text, '#');
+    for (size_t i = 0; v->spaced.p && i < end; i++)
+        if ((i > 0 && room[i - 1] != '/') || (i + 1 < end && room[i + 1] != '/'))
+            room[i] = v->spaced.p[i];
+    const char *wrong = series_name_parse(text, name);
+    room += text.n;
+    if (!wrong && v->spaced.p && !str_eq(text, v->spaced))
+        *spaced = str_copy(&room, str_cut(v->spaced, end + 1, text.n));
+    return !wrong || http_correction_refuse(c, wrong);
 }
 
 static bool
 begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *r)
 {
-    enum { FROM, TO, AT, COUNT };
-    static const char *const names[COUNT + 1] = {"from", "to", "at"};
-    const struct str         query            = ask->request->query;
-    struct str               value[COUNT]     = {0};
-    uint8_t                  room[2 * HTTP_HEAD_BYTES_MAX];
-    struct wall              at = {r->rename.made.ms + 1};
+    struct http_arguments a;
+    struct wall           at = {r->rename.made.ms + 1};
     if (ask->body.n > HTTP_HEAD_BYTES_MAX)
         return http_correction_refuse(c, "the body is too long: send a form with from and to");
     if (http_form_of(ask).n < ask->body.n) {
@@ -232,18 +263,17 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
                            "the URL, or into a form such as from=a&to=b");
         return false;
     }
-    if (!http_correction_parse(c, query, names, value, room) ||
-        !http_correction_parse(c, ask->body, names, value, room + query.n) ||
-        !read_name(c, value[FROM], r->names, &r->rename.from) ||
-        !read_name(c, value[TO], r->names + NAME_BYTES_MAX, &r->rename.to) ||
-        (value[AT].p && !http_correction_parse_time(c, value[AT], &at)))
+    if (!http_params_read(c, ask, &http_rename_params, &a) ||
+        !read_name(c, &a.value[FROM], r->names[0], &r->rename.from, &r->from.spaced) ||
+        !read_name(c, &a.value[TO], r->names[1], &r->rename.to, &r->to.spaced) ||
+        (a.value[AT].text.p && !http_correction_parse_time(c, a.value[AT].text, &at)))
         return false;
     if (!r->rename.from.field.p != !r->rename.to.field.p)
         return http_correction_refuse(c, "give two topics, or two names of the form TOPIC#FIELD; "
                                          "'TOPIC#' means a body that is a plain value");
     r->rename.until_ms = at.ms;
-    return check_rename(c, &r->rename) &&
-           (value[AT].p ? read_old_name(c, r) : search_new_name(c, r));
+    r->has_time        = a.value[AT].text.p;
+    return continue_rename(c, r);
 }
 
 enum err
@@ -263,16 +293,25 @@ http_rename(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 enum err
 http_rename_undo(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    static const char *const names[] = {"from", NULL};
-    struct str               from    = {0};
-    struct rename            undone  = {0};
-    uint8_t                  room[HTTP_HEAD_BYTES_MAX], name[NAME_BYTES_MAX];
+    struct http_arguments a;
+    struct rename         undone = {0};
+    struct series_name    spaced = {0};
+    uint8_t               room[2 * NAME_BYTES_MAX];
     if (http_delete_must_wait(c, h))
         return ERR_BUSY;
-    if (!http_correction_parse(c, ask->request->query, names, &from, room) ||
-        !read_name(c, from, name, &undone.from))
+    if (!http_params_read(c, ask, &http_rename_undo_params, &a) ||
+        !read_name(c, &a.value[FROM], room, &undone.from, &spaced.field))
         return ERR_OK;
-    const struct rename *old = renames_find(server_renames(conn_server(c)), undone.from);
+    const struct renames *all = server_renames(conn_server(c));
+    spaced.topic              = undone.from.topic;
+    if (spaced.field.p && renames_find(all, spaced)) {
+        if (renames_find(all, undone.from)) {
+            http_correction_refuse(c, CORRECTION_AMBIGUOUS);
+            return ERR_OK;
+        }
+        undone.from = spaced;
+    }
+    const struct rename *old = renames_find(all, undone.from);
     if (!old) {
         http_reply_problem(c, h, 404, "not_found",
                            "no rename has this old name: 'hearsay rename --list' shows them");

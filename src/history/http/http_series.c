@@ -8,7 +8,6 @@
 #include "base/text.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
-#include "front/http/http_param.h"
 #include "history/http/series_figures.h"
 #include "history/http/series_text.h"
 #include "front/render.h"
@@ -29,9 +28,11 @@ enum {
 struct series_request {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     struct wall          since, until;
-    uint8_t              field[SERIES_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+    uint8_t              field[2 * SERIES_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+    struct str           spaced[SERIES_FIELDS_MAX]; /* the other spellings of the fields */
     struct series_set    set;
-    struct series_writer writer;
+    struct series_writer writer, first_writer; /* the latter has written nothing */
+    struct range         first_range;
     struct buf           body;
 
     struct range           range;   /* of the current read, or of the next one */
@@ -184,6 +185,53 @@ free_request(struct series_request *r)
 }
 
 static void
+begin_figures(struct conn *c, struct series_request *r)
+{
+    series_figures_free(r->figures);
+    r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
+                                    server_wall(conn_server(c)), r->writer.with[VALUE_INCREASE]);
+
+    r->writer.courses = &r->figures->courses;
+}
+
+static bool
+has_field(const struct series_set *set, struct str path)
+{
+    for (uint32_t i = 0; i < set->field_count; i++)
+        if (str_eq(set->field[i], path))
+            return true;
+    return false;
+}
+
+/* If a field with '+' has no points, the client has meant spaces.  Returns true if that changes a
+ * field; the request then has to be read again. */
+static bool
+respell_fields(struct conn *c, struct series_request *r)
+{
+    bool is_changed = false;
+    for (uint32_t i = 0; i < r->set.field_count; i++) {
+        bool is_wrong = r->spaced[i].p && !has_field(&r->set, r->spaced[i]);
+        for (uint32_t k = 0; is_wrong && k < r->set.topic_count; k++)
+            is_wrong = r->set.topic[k].field[i].points.count == 0;
+        if (is_wrong)
+            r->set.field[i] = r->spaced[i];
+        is_changed |= is_wrong;
+    }
+    if (!is_changed)
+        return false;
+    series_clear(&r->set);
+    buf_reset(&r->body);
+    buf_reset(&r->cursor);
+    r->range               = r->first_range;
+    r->writer              = r->first_writer;
+    r->is_last_read        = false;
+    r->visitor.wants_topic = NULL;
+    if (r->figures)
+        begin_figures(c, r);
+    return true;
+}
+
+static void
 on_series_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
     struct series_request *r       = (struct series_request *)v;
@@ -198,7 +246,10 @@ on_series_read(struct range_visitor *v, struct conn *c, const struct range_resul
         if (http_range_continue(c, &r->range, v))
             return;
     } else if (is_read && r->set.outcome == SERIES_OK) {
-        send_series(c, r);
+        if (!respell_fields(c, r))
+            send_series(c, r);
+        else if (http_range_continue(c, &r->range, v))
+            return;
     } else if (is_read) {
         refuse_size(c, r);
     }
@@ -206,13 +257,6 @@ on_series_read(struct range_visitor *v, struct conn *c, const struct range_resul
 }
 
 /* ---- the request ---- */
-
-/* The decoded parts of the URL.  A missing parameter has p == NULL. */
-struct parameters {
-    struct str filter, since, until, step, format, zone, value;
-    uint8_t    room[HTTP_HEAD_BYTES_MAX];
-    size_t     used;
-};
 
 static bool
 refuse_request(struct conn *c, const char *code, const char *detail)
@@ -222,83 +266,69 @@ refuse_request(struct conn *c, const char *code, const char *detail)
 }
 
 static bool
-decode_text(struct parameters *p, struct str raw, struct str *text)
-{
-    uint8_t *room = p->room + p->used;
-    p->used += raw.n;
-    return http_url_decode(raw, room, text) == ERR_OK;
-}
-
-static bool
-decode_parameter(struct parameters *p, struct str query, struct str name, struct str *text)
-{
-    struct str raw;
-    return !http_query_find(query, name, &raw) || decode_text(p, raw, text);
-}
-
-static bool
-is_time(struct str value, const void *now)
+is_time(struct str value, const struct http_arguments *a)
 {
     struct wall time;
-    return http_time_parse(value, *(const struct wall *)now, &time);
+    return http_time_parse(value, server_wall(conn_server(a->conn)), &time);
 }
 
+enum { FIELD, SINCE, UNTIL, STEP, ZONE, FORMAT, VALUE, WITH, EARLY };
+static const struct http_param rows[] = {
+    [FIELD] = HTTP_PARAM(
+        "field", NAME, "a path into a JSON body, such as ENERGY.Power or values[0]; up to 16",
+        .max = FIELD_PATH_BYTES_MAX, .is_list = true, .has_near_misses = true,
+        .wrong = "field must be a path of at most 256 bytes, such as ENERGY.Power or values[0]"),
+    [SINCE] = HTTP_PARAM(
+        "since", TEXT,
+        "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default",
+        .has_near_misses = true, .changes_result = is_time),
+    [UNTIL] = HTTP_PARAM("until", TEXT, "the end of the range, in the same forms",
+                         .has_near_misses = true, .changes_result = is_time),
+    [STEP]  = HTTP_PARAM(
+         "step", TEXT,
+         "a duration, or months or years such as 1mo; by default one that gives at most 300 points",
+         .has_near_misses = true, .changes_result = is_time),
+    [ZONE]   = HTTP_PARAM("tz", TEXT,
+                          "the time zone whose calendar the steps follow, such as Europe/Berlin"),
+    [FORMAT] = HTTP_PARAM("format", CHOICE, "overrides the header Accept",
+                          .schema = "'json'|'csv'|'columns'",
+                          .wrong  = "format must be json or csv, or columns"),
+    [VALUE]  = HTTP_PARAM("value", TEXT,
+                          "with format=columns: mean, min, max, last, count, sum, or a figure"),
+    [WITH]   = HTTP_PARAM(
+          "with", TEXT, "a list of average, increase and integral; total adds the whole range to CSV",
+          .schema = "string", .is_list = true),
+    [EARLY] = HTTP_PARAM_EARLY,
+};
+const struct http_params http_series_params = {HTTP_ROWS(rows),
+                                               .bad_escape = {400, "bad_request", URL_BAD_ESCAPE}};
+
 static bool
-read_parameters(struct conn *c, const struct http_ask *ask, struct parameters *p,
-                struct range *range)
+read_filter(struct conn *c, const struct http_ask *ask, struct series_request *r)
 {
-    static const struct http_param known[] = {
-        HTTP_PARAM("field", http_param_is_not_empty),
-        HTTP_PARAM("since", is_time),
-        HTTP_PARAM("until", is_time),
-        HTTP_PARAM("step", is_time),
-    };
-    struct str  query = ask->request->query;
-    struct wall now   = server_wall(conn_server(c));
-    if (!decode_text(p, ask->param, &p->filter) ||
-        !decode_parameter(p, query, STR("tz"), &p->zone) ||
-        !decode_parameter(p, query, STR("value"), &p->value) ||
-        !decode_parameter(p, query, STR("since"), &p->since) ||
-        !decode_parameter(p, query, STR("until"), &p->until) ||
-        !decode_parameter(p, query, STR("step"), &p->step) ||
-        !decode_parameter(p, query, STR("format"), &p->format))
-        return refuse_request(c, "bad_request",
-                              "a % in the URL must be followed by two hex digits");
-    const char *wrong = client_filter_problem(p->filter);
-    if (wrong)
-        return refuse_request(c, "bad_filter", wrong);
-    wrong = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, &now);
-    if (!wrong)
-        wrong = http_param_read_early(query, STR(""), &range->is_early);
-    if (wrong)
-        return refuse_request(c, "bad_parameter", wrong);
-    return true;
+    struct str filter;
+    if (http_url_decode(ask->param, arena_take(ask->arena, ask->param.n + 1), &filter) != ERR_OK)
+        return refuse_request(c, "bad_request", URL_BAD_ESCAPE);
+    render(&r->filter_text, filter);
+    r->filter         = buf_str(&r->filter_text);
+    const char *wrong = client_filter_problem(filter);
+    return !wrong || refuse_request(c, "bad_filter", wrong);
 }
 
 static bool
-read_fields(struct conn *c, struct str query, struct parameters *p, struct series_request *r)
+read_fields(struct conn *c, const struct http_value *v, struct series_request *r)
 {
     struct series_set *set  = &r->set;
     uint8_t           *text = r->field;
-    for (struct str key, raw, path; http_query_next(&query, &key, &raw);) {
-        if (!http_query_key_is(key, STR("field")))
+    HTTP_VALUES_EACH (path, &v[FIELD]) {
+        if (has_field(set, path->text))
             continue;
-        if (!decode_text(p, raw, &path))
-            return refuse_request(c, "bad_request",
-                                  "a % in the URL must be followed by two hex digits");
-        if (path.n > FIELD_PATH_BYTES_MAX)
-            return refuse_request(
-                c, "bad_parameter",
-                "field must be a path of at most 256 bytes, such as ENERGY.Power or values[0]");
-        bool is_repeated = false;
-        for (uint32_t i = 0; i < set->field_count; i++)
-            is_repeated |= str_eq(set->field[i], path);
-        if (!is_repeated && set->field_count == SERIES_FIELDS_MAX)
+        if (set->field_count == SERIES_FIELDS_MAX)
             return refuse_request(
                 c, "bad_parameter",
                 "a request takes at most 16 fields: ask for the others in a second one");
-        if (!is_repeated)
-            set->field[set->field_count++] = str_copy(&text, path);
+        r->spaced[set->field_count]    = str_copy(&text, path->spaced);
+        set->field[set->field_count++] = str_copy(&text, path->text);
     }
     set->field_count += set->field_count == 0; /* the whole body */
     return true;
@@ -315,40 +345,34 @@ find_name(struct str text, const char *const *names, size_t count)
 }
 
 static bool
-read_format(struct conn *c, const struct http_ask *ask, const struct parameters *p,
+read_format(struct conn *c, const struct http_ask *ask, const struct http_value *v,
             struct series_writer *w)
 {
-    static const char *const formats[] = {
-        [SERIES_JSON] = "json", [SERIES_CSV] = "csv", [SERIES_COLUMNS] = "columns"};
-    const struct str types[] = {HTTP_JSON, STR("text/csv")};
-    size_t format = p->format.p ? find_name(p->format, formats, sizeof formats / sizeof *formats)
-                                : http_accept_pick(&ask->request->headers, types, 2) == 1;
-    if (format > SERIES_COLUMNS)
-        return refuse_request(c, "bad_parameter", "format must be json or csv, or columns");
-    size_t value = format == SERIES_COLUMNS && p->value.p
-                       ? find_name(p->value, series_value_names, SERIES_VALUES)
+    static const enum series_format formats[] = {SERIES_JSON, SERIES_CSV, SERIES_COLUMNS};
+    const struct str                types[]   = {HTTP_JSON, STR("text/csv")};
+    enum series_format              format =
+        formats[v[FORMAT].text.p ? v[FORMAT].number
+                                 : http_accept_pick(&ask->request->headers, types, 2) == 1];
+    size_t value = format == SERIES_COLUMNS && v[VALUE].text.p
+                       ? find_name(v[VALUE].text, series_value_names, SERIES_VALUES)
                        : VALUE_MEAN;
     if (value == SERIES_VALUES)
         return refuse_request(
             c, "bad_parameter",
             "value must be mean, min, max, last, count or sum, or average, increase or integral");
-    w->format = (enum series_format)format;
+    w->format = format;
     w->value  = (enum series_value)value;
     return true;
 }
 
 /* Columns have one value, which `with` may name instead of `value`. */
 static bool
-read_figures(struct conn *c, struct str query, struct parameters *p, struct series_request *r)
+read_figures(struct conn *c, const struct http_value *v, struct series_request *r)
 {
     struct series_writer *w     = &r->writer;
     uint32_t              count = w->with[w->value] = w->value >= VALUE_AVERAGE;
-    for (struct str key, raw, list; http_query_next(&query, &key, &raw);) {
-        if (!http_query_key_is(key, STR("with")))
-            continue;
-        if (!decode_text(p, raw, &list))
-            return refuse_request(c, "bad_request",
-                                  "a % in the URL must be followed by two hex digits");
+    HTTP_VALUES_EACH (with, &v[WITH]) {
+        struct str list = with->text;
         for (size_t comma; list.n > 0; list = str_cut(list, comma + 1, list.n)) {
             comma                 = str_index(list, ',');
             const struct str name = str_trim(str_cut(list, 0, comma));
@@ -363,10 +387,10 @@ read_figures(struct conn *c, struct str query, struct parameters *p, struct seri
                     "with takes average, increase, integral and total, separated by commas");
             count += !w->with[value];
             w->with[value] = true;
-            w->value       = p->value.p ? w->value : (enum series_value)value;
+            w->value       = v[VALUE].text.p ? w->value : (enum series_value)value;
         }
     }
-    if (w->format == SERIES_COLUMNS && count > 1 && !p->value.p)
+    if (w->format == SERIES_COLUMNS && count > 1 && !v[VALUE].text.p)
         return refuse_request(
             c, "bad_parameter",
             "columns show one figure: choose it with value=average, or use format=csv");
@@ -375,10 +399,7 @@ read_figures(struct conn *c, struct str query, struct parameters *p, struct seri
                               "total needs a figure to show: average, increase or integral");
     if (count == 0)
         return true;
-    r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
-                                    server_wall(conn_server(c)), w->with[VALUE_INCREASE]);
-
-    w->courses             = &r->figures->courses;
+    begin_figures(c, r);
     r->range.sees_deferred = r->range.is_early;
     return true;
 }
@@ -400,12 +421,12 @@ parse_step(struct str text, struct grid *grid)
 }
 
 static bool
-read_step(struct conn *c, const struct parameters *p, struct series_request *r)
+read_step(struct conn *c, const struct http_value *v, struct series_request *r)
 {
     char         detail[DETAIL_BYTES_MAX];
     struct grid *grid = &r->set.grid;
     grid->step_ms     = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
-    if (p->step.p && !parse_step(p->step, grid))
+    if (v[STEP].text.p && !parse_step(v[STEP].text, grid))
         return refuse_request(
             c, "bad_parameter",
             "step must be a duration such as 10s, 5m or 1d, or months such as 1mo");
@@ -421,21 +442,21 @@ read_step(struct conn *c, const struct parameters *p, struct series_request *r)
 
 /* A day, or a time without an offset, belongs to the request's zone if it has one. */
 static bool
-read_times(struct conn *c, const struct parameters *p, struct series_request *r,
+read_times(struct conn *c, const struct http_value *v, struct series_request *r,
            struct range *range)
 {
     struct wall  now  = server_wall(conn_server(c));
-    struct zone *zone = r->set.grid.zone = p->zone.p ? zone_open(p->zone) : NULL;
+    struct zone *zone = r->set.grid.zone = v[ZONE].text.p ? zone_open(v[ZONE].text) : NULL;
     char         since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
-    if (p->zone.p && !zone)
+    if (v[ZONE].text.p && !zone)
         return refuse_request(c, "bad_parameter",
                               "tz must be a time zone such as Europe/Berlin, UTC or +05:30; for "
                               "names, the broker's system needs the package tzdata");
-    if (!http_range_read_times(c, zone_fix_time(zone, p->since, now, since),
-                               zone_fix_time(zone, p->until, now, until), now, range))
+    if (!http_range_read_times(c, zone_fix_time(zone, v[SINCE].text, now, since),
+                               zone_fix_time(zone, v[UNTIL].text, now, until), now, range))
         return false;
-    struct wall end = p->until.p ? range->until : now;
-    if (!p->since.p)
+    struct wall end = v[UNTIL].text.p ? range->until : now;
+    if (!v[SINCE].text.p)
         range->since.ms = end.ms - DAY_MS;
     r->since     = range->since;
     r->until     = end.ms > range->since.ms ? end : range->since;
@@ -446,9 +467,10 @@ read_times(struct conn *c, const struct parameters *p, struct series_request *r,
 enum err
 http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct parameters      p     = {0};
-    struct series_request *r     = mem_new(sizeof *r);
-    struct str             query = ask->request->query;
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_series_params, &a))
+        return ERR_OK;
+    struct series_request *r = mem_new(sizeof *r);
     (void)h;
     r->range     = (struct range){.filter       = &r->filter,
                                   .filter_count = 1,
@@ -460,12 +482,14 @@ http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         blob_keep(r->set.rules);
     r->range.source = series_source(r->set.rules != NULL);
 
-    bool is_valid = read_parameters(c, ask, &p, &r->range) && read_fields(c, query, &p, r) &&
-                    read_format(c, ask, &p, &r->writer) && read_times(c, &p, r, &r->range) &&
-                    read_step(c, &p, r) && read_figures(c, query, &p, r);
-    if (is_valid)
-        render(&r->filter_text, p.filter);
-    r->filter = buf_str(&r->filter_text);
+    r->range.is_early = a.value[EARLY].number;
+
+    bool is_valid = read_filter(c, ask, r) && read_fields(c, a.value, r) &&
+                    read_format(c, ask, a.value, &r->writer) &&
+                    read_times(c, a.value, r, &r->range) && read_step(c, a.value, r) &&
+                    read_figures(c, a.value, r);
+    r->first_range  = r->range;
+    r->first_writer = r->writer;
     if (!is_valid || !http_range_start(c, &r->range, &r->visitor))
         free_request(r);
     return ERR_OK;

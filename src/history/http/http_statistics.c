@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/varint_buf.h"
 #include "codec/base64.h"
-#include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
@@ -48,35 +47,35 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
             "statistics.db cannot be used: see the broker's log, or use another broker");
 }
 
-enum parameter { FILTER, FROM, SINCE, UNTIL, PARAMETERS };
-
-struct parameters {
-    struct str text[PARAMETERS]; /* decoded; p is NULL for a missing time */
-    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+enum { FILTER, FROM, SINCE, UNTIL };
+static const struct http_param export_rows[] = {
+    [FILTER] = HTTP_PARAM("filter", FILTER, "the topics; # by default", .is_single = true),
+    [FROM]   = HTTP_PARAM("from", TEXT, HTTP_FROM_HELP),
+    [SINCE]  = HTTP_PARAM("since", TEXT, "only readings from this time on"),
+    [UNTIL]  = HTTP_PARAM("until", TEXT, "only readings before this time"),
 };
+static const struct http_param list_rows[] = {
+    [FILTER] = HTTP_PARAM("filter", FILTER, "the topics to list; # by default", .is_single = true),
+    [FROM]   = HTTP_PARAM("from", SPACED, HTTP_FROM_HELP),
+};
+const struct http_params http_readings_export_params = {
+    HTTP_ROWS(export_rows), .bad_escape = {400, "bad_request", URL_BAD_ESCAPE}};
+const struct http_params http_series_list_params = {
+    HTTP_ROWS(list_rows), .bad_escape = {400, "bad_request", URL_BAD_ESCAPE}};
 
-/* Reads the parameters up to `last`, and checks the rights.  Returns false if it has answered. */
+/* Reads the parameters, and checks the rights.  Returns false if it has answered. */
 static bool
-begin_read(struct conn *c, struct str query, enum parameter last, struct parameters *p)
+begin_read(struct conn *c, const struct http_ask *ask, const struct http_params *params,
+           struct http_arguments *a)
 {
-    static const char *const names[PARAMETERS] = {"filter", "from", "since", "until"};
-    struct http_conn        *h                 = conn_state(c);
-    size_t                   used              = 0;
-    bool                     is_valid          = true;
-    *p                                         = (struct parameters){.text = {STR("#"), STR("")}};
-    for (enum parameter i = FILTER; i <= last; i++) {
-        struct str raw = {0};
-        if (http_query_find(query, str_of(names[i]), &raw))
-            is_valid &= (i == FILTER ? http_filter_decode : http_url_decode)(raw, p->room + used,
-                                                                             &p->text[i]) == ERR_OK;
-        used += raw.n;
-    }
-    if (!is_valid) {
-        http_reply_problem(c, h, 400, "bad_request",
-                           "a % in the URL must be followed by two hex digits");
-    } else if (client_filter_problem(p->text[FILTER])) {
-        http_reply_problem(c, h, 400, "bad_filter", client_filter_problem(p->text[FILTER]));
-    } else if (!conn_may_subscribe(c, p->text[FILTER])) {
+    struct http_conn *h = conn_state(c);
+    if (!http_params_read(c, ask, params, a))
+        return false;
+    a->value[FILTER].text = http_value_or(&a->value[FILTER], "#");
+    a->value[FROM].text   = http_value_or(&a->value[FROM], "");
+    if (client_filter_problem(a->value[FILTER].text)) {
+        http_reply_problem(c, h, 400, "bad_filter", client_filter_problem(a->value[FILTER].text));
+    } else if (!conn_may_subscribe(c, a->value[FILTER].text)) {
         const struct http_problem problem = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
         http_reply_problem_with(c, h, &problem, NULL);
     } else {
@@ -147,13 +146,13 @@ on_listed(struct series_lister *lister, struct conn *c, enum err e)
 enum err
 http_series_list(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct parameters p;
+    struct http_arguments a;
     (void)h;
-    if (begin_read(c, ask->request->query, FROM, &p)) {
+    if (begin_read(c, ask, &http_series_list_params, &a)) {
         struct series_list *l = mem_new(sizeof *l);
         l->lister             = (struct series_lister){add_series, on_listed};
         render(&l->body, STR("{\"series\":["));
-        if (server_list_series(c, p.text[FILTER], p.text[FROM], &l->lister) != ERR_OK)
+        if (server_list_series(c, a.value[FILTER].text, a.value[FROM].text, &l->lister) != ERR_OK)
             on_listed(&l->lister, c, ERR_BUSY);
     }
     return ERR_OK;
@@ -197,18 +196,19 @@ on_exported(struct conn *c, const struct export_result *result)
 enum err
 http_readings_export(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct parameters p;
-    struct range      range;
-    struct str        bookmark;
-    uint8_t           room[sizeof p.room];
-    if (!begin_read(c, ask->request->query, UNTIL, &p) ||
-        !http_range_read_times(c, p.text[SINCE], p.text[UNTIL], server_wall(conn_server(c)),
-                               &range))
+    struct http_arguments a;
+    struct range          range;
+    struct str            bookmark;
+    uint8_t               room[HTTP_HEAD_BYTES_MAX];
+    if (!begin_read(c, ask, &http_readings_export_params, &a) ||
+        !http_range_read_times(c, a.value[SINCE].text, a.value[UNTIL].text,
+                               server_wall(conn_server(c)), &range))
         return ERR_OK;
-    enum err e = base64_decode(p.text[FROM], room, &bookmark);
+    enum err e = base64_decode(a.value[FROM].text, room, &bookmark);
     if (e == ERR_OK)
-        e = server_export_readings(c, p.text[FILTER], (struct span){range.since.ms, range.until.ms},
-                                   bookmark, on_exported);
+        e = server_export_readings(c, a.value[FILTER].text,
+                                   (struct span){range.since.ms, range.until.ms}, bookmark,
+                                   on_exported);
     if (e != ERR_OK)
         reply_failure(c, h, e);
     return ERR_OK;
@@ -265,15 +265,25 @@ http_series_import(struct conn *c, struct http_conn *h, const struct http_ask *a
     return ERR_OK;
 }
 
+enum { IMPORT, LAST };
+static const struct http_param import_rows[] = {
+    [IMPORT] = HTTP_PARAM(
+        "import", TEXT,
+        "record the page under this id, which ends in -1; an empty page begins that import"),
+    [LAST] = HTTP_PARAM("last", TEXT, "the import is finished with this page", .schema = "0..1"),
+};
+const struct http_params http_readings_import_params = {HTTP_ROWS(import_rows)};
+
 enum err
 http_readings_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct mark import = {0};
-    struct str  id, last = STR("0");
-    (void)http_query_find(ask->request->query, STR("last"), &last);
-    if (http_query_find(ask->request->query, STR("import"), &id) &&
-        (!mark_parse(id, &import) || import.seq != 1 ||
-         !(str_eq(last, STR("0")) || str_eq(last, STR("1")))))
+    struct mark           import = {0};
+    struct http_arguments a;
+    if (!http_params_read(c, ask, &http_readings_import_params, &a))
+        return ERR_OK;
+    const struct str id = a.value[IMPORT].text, last = http_value_or(&a.value[LAST], "0");
+    if (id.p && (!mark_parse(id, &import) || import.seq != 1 ||
+                 !(str_eq(last, STR("0")) || str_eq(last, STR("1")))))
         http_reply_problem(c, h, 400, "bad_parameter",
                            "import must be an id such as 00c0ffee00c0ffee-1, and last 0 or 1");
     else if (takes_page(c, h, ask) &&

@@ -5,55 +5,11 @@
 
 /* ---- operations ---- */
 
-static const struct api_field series_query[] = {
-    {"field?", "string[]", "a path into a JSON body, such as ENERGY.Power or values[0]; up to 16"},
-    {"since?", "string",
-     "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default"},
-    {"until?", "string", "the end of the range, in the same forms"},
-    {"step?", "string",
-     "a duration, or months or years such as 1mo; by default one that gives at most 300 points"},
-    {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
-    {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
-    {"value?", "string", "with format=columns: mean, min, max, last, count, sum, or a figure"},
-    {"with?", "string",
-     "a list of average, increase and integral; total adds the whole range to CSV"},
-    {0},
-};
-
-static const struct api_field series_names_query[] = {
-    {"filter?", "string", "the topics to list; # by default"},
-    {0},
-};
-
-static const struct api_field readings_query[] = {
-    {"filter?", "string", "the topics; # by default"},
-    {"since?", "string", "only readings from this time on"},
-    {"until?", "string", "only readings before this time"},
-    {0},
-};
-
 static const struct api_field series_headers[] = {
     {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
     {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
     {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
     {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
-    {0},
-};
-
-static const struct api_field influx_query[] = {
-    {"q?", "string", "statements in InfluxQL; a POST may have the parameters in a form instead"},
-    {"db?", "string", "any name"},
-    {"epoch?", "string", "ns, u, ms, s, m or h: times are numbers of this unit, and not RFC 3339"},
-    {"params?", "string", "a JSON object with the value of each $NAME"},
-    {"u?", "string", "the user, instead of the header Authorization"},
-    {"p?", "string", "its secret"},
-    {0},
-};
-
-static const struct api_field write_query[] = {
-    {"precision?", "string", "the unit of the times: ns (the default), us, ms, s, m or h"},
-    {"u?", "string", "the user, instead of the header Authorization"},
-    {"p?", "string", "the user's secret"},
     {0},
 };
 
@@ -77,34 +33,19 @@ static const struct api_answer influx_answers[] = {
     {0},
 };
 
-static const struct api_field early_query[] = {
-    {"early?", "0..1", "do not wait for deferred messages to reach the disk"},
-    {0},
-};
-
-static const struct api_field from_query[] = {
-    {"from?", "string", "the member next of the previous answer"},
-    {0},
-};
-
 static const struct api_operation operations[] = {
     {
-        .route      = "GET /series/{filter}",
-        .id         = "readSeries",
-        .path_help  = FILTER,
-        .query      = series_query,
-        .more_query = early_query,
-        .answers    = series_answers,
+        .route     = "GET /series/{filter}",
+        .id        = "readSeries",
+        .path_help = FILTER,
+        .query     = &http_series_params,
+        .answers   = series_answers,
     },
     {
         .route     = "DELETE /series/{filter}",
         .id        = "removeReadings",
         .path_help = "one topic, without wildcards",
-        .query =
-            API_FIELDS({"field?", "string", "the path in a JSON body; without it, the whole body"},
-                       {"since", "string", "the time of the first reading to remove"},
-                       {"until", "string", "readings from this time on stay"},
-                       {"dry-run?", "0..1", "1 only shows what would be removed"}),
+        .query     = &http_remove_readings_params,
         .answers = JSON_ANSWER("the readings, and the progress at each broker", "RemovedReadings"),
     },
     {
@@ -113,27 +54,22 @@ static const struct api_operation operations[] = {
         .answers = JSON_ANSWER("the renames", "RenameList"),
     },
     {
-        .route = "POST /renames",
-        .id    = "renameSeries",
-        .query = API_FIELDS(
-            {"from", "string", "the old name: TOPIC or TOPIC#FIELD"},
-            {"to", "string", "the new name"},
-            {"at?", "string",
-             "the old name counts until this time; by default, the new one's first reading"}),
+        .route   = "POST /renames",
+        .id      = "renameSeries",
+        .query   = &http_rename_params,
         .answers = JSON_ANSWER("the rename", "Rename"),
     },
     {
         .route   = "DELETE /renames",
         .id      = "undoRename",
-        .query   = API_FIELDS({"from", "string", "the old name"}),
+        .query   = &http_rename_undo_params,
         .answers = JSON_ANSWER("the rename that is undone", "Rename"),
     },
     {
-        .route      = "GET /series",
-        .id         = "listSeries",
-        .query      = series_names_query,
-        .more_query = from_query,
-        .answers    = JSON_ANSWER("a page of the series", "SeriesNames"),
+        .route   = "GET /series",
+        .id      = "listSeries",
+        .query   = &http_series_list_params,
+        .answers = JSON_ANSWER("a page of the series", "SeriesNames"),
     },
     {
         .route   = "POST /series",
@@ -142,56 +78,48 @@ static const struct api_operation operations[] = {
         .answers = JSON_ANSWER("the numbers of rows", "Imported"),
     },
     {
-        .route      = "GET /readings",
-        .id         = "exportReadings",
-        .query      = readings_query,
-        .more_query = from_query,
-        .answers    = JSON_ANSWER("a page of the readings, by topic and time", "Readings"),
+        .route   = "GET /readings",
+        .id      = "exportReadings",
+        .query   = &http_readings_export_params,
+        .answers = JSON_ANSWER("a page of the readings, by topic and time", "Readings"),
     },
     {
-        .route = "POST /readings",
-        .id    = "importReadings",
-        .query = API_FIELDS(
-            {"import?", "string",
-             "record the page under this id, which ends in -1; an empty page begins that import"},
-            {"last?", "0..1", "the import is finished with this page"}),
+        .route   = "POST /readings",
+        .id      = "importReadings",
+        .query   = &http_readings_import_params,
         .body    = API_CONTENT({"application/octet-stream", "bytes"}),
         .answers = JSON_ANSWER("the readings are stored and counted", "ImportedReadings"),
     },
     {
-        .route      = "POST /write",
-        .id         = "writeInflux",
-        .query      = API_FIELDS({"db", "string", "the database"},
-                                 {"rp?", "string", "the retention policy; the default is autogen"}),
-        .more_query = write_query,
-        .body       = API_CONTENT({"text/plain", "bytes"}),
-        .answers    = write_answers,
+        .route   = "POST /write",
+        .id      = "writeInflux",
+        .query   = &http_points_params,
+        .body    = API_CONTENT({"text/plain", "bytes"}),
+        .answers = write_answers,
     },
     {
-        .route      = "POST /api/v2/write",
-        .id         = "writeInfluxBucket",
-        .query      = API_FIELDS({"bucket", "string", "DATABASE or DATABASE/POLICY"},
-                                 {"org?", "string", "ignored"}),
-        .more_query = write_query,
-        .body       = API_CONTENT({"text/plain", "bytes"}),
-        .answers    = write_answers,
+        .route   = "POST /api/v2/write",
+        .id      = "writeInfluxBucket",
+        .query   = &http_bucket_params,
+        .body    = API_CONTENT({"text/plain", "bytes"}),
+        .answers = write_answers,
     },
     {
         .route   = "GET /query",
         .id      = "queryInflux",
-        .query   = influx_query,
+        .query   = &http_query_params,
         .answers = influx_answers,
     },
     {
         .route   = "POST /query",
         .id      = "postInfluxQuery",
-        .query   = influx_query,
+        .query   = &http_query_params,
         .answers = influx_answers,
     },
     {
         .route   = "GET /ping",
         .id      = "pingInflux",
-        .query   = API_FIELDS({"verbose?", "string", "true: answer with the version as JSON"}),
+        .query   = &http_ping_params,
         .answers = API_ANSWERS({"204", "the process runs", NULL, NULL},
                                ANSWER("200", "the same, with verbose", {JSON, "pairs"})),
     },

@@ -170,6 +170,37 @@ write_parameters(struct json_writer *w, const char *location, const struct api_f
 }
 
 static void
+write_query_parameter(struct json_writer *w, const struct http_param *row)
+{
+    char        name[64], range[48];
+    const char *type = row->is_list ? "string[]" : "string";
+    snprintf(name, sizeof name, "%s%s", row->name, row->is_required ? "" : "?");
+    snprintf(range, sizeof range, "%llu..%llu", (unsigned long long)row->min,
+             (unsigned long long)row->max);
+    if (row->type == PARAM_NUMBER)
+        type = row->max > 0 ? range : "integer";
+    else if (row->type == PARAM_FLAG || row->type == PARAM_SWITCH)
+        type = "0..1";
+    write_parameters(w, "query", API_FIELDS({name, row->schema ? row->schema : type, row->help}));
+}
+
+/* A name that both tables of the operation have is written only for the first. */
+static void
+write_query(struct json_writer *w, const struct api_operation *o, const struct http_params *params)
+{
+    for (unsigned i = 0; params && i < params->count; i++) {
+        const struct http_param *row      = &params->rows[i];
+        bool                     is_shown = !o->only;
+        for (struct str rest = str_of(o->only ? o->only : ""), name; str_next_item(&rest, &name);)
+            is_shown |= str_eq(name, str_of(row->name));
+        for (unsigned k = 0; o->query && params != o->query && k < o->query->count; k++)
+            is_shown &= strcmp(o->query->rows[k].name, row->name) != 0;
+        if (is_shown && row->help)
+            write_query_parameter(w, row);
+    }
+}
+
+static void
 write_content(struct json_writer *w, const struct api_content *c)
 {
     open_member(w, "content", '{');
@@ -239,8 +270,8 @@ write_call(struct json_writer *w, const struct call *call)
         write_parameters(w, "path",
                          API_FIELDS({name, "string", o->path_help ? o->path_help : name}));
     }
-    write_parameters(w, "query", o->query);
-    write_parameters(w, "query", o->more_query);
+    write_query(w, o, o->query);
+    write_query(w, o, o->more_query);
     write_parameters(w, "header", o->headers);
     json_write_close(w, ']');
     if (o->body) {

@@ -1,63 +1,14 @@
-/* operations.c - the parameters and answers of each route.  api.h explains the notation. */
+/* operations.c - the headers and answers of each route.  api.h explains the notation. */
 #include "front/http/openapi/api.h"
+
+#include "front/http/http.h"
 
 #define GROUP "the name of the work group"
 
-/* ---- parameters and headers ---- */
-
-static const struct api_field read_query[] = {
-    {"cursor?", "string", "where to start: a cursor, earliest or latest"},
-    {"since?", "string", "where to start: a duration ago, a date or a time"},
-    {"from?", "string", "another name for cursor or since"},
-    {"until?", "string", "read a range that ends before this time"},
-    {"last?", "1..1000000", "read only the last messages of a range"},
-    {"order?", "'oldest'|'newest'", "read a range, with these messages first"},
-    {"page?", "string", "the member next of a range's previous page"},
-    {"wait?", "0..60", "seconds to wait for the first message; 30 by default"},
-    {"limit?", "integer", "the most messages (up to 10000; 1000 by default) or topics"},
-    {"skip_rest?", "0..1", "skip and count the messages beyond the limit"},
-    {"covered?", "0..1", "wait until this broker has all that the cursor covers"},
-    {"early?", "0..1", "do not wait for deferred messages to reach the disk"},
-    {0},
-};
+/* ---- headers ---- */
 
 static const struct api_field read_headers[] = {
     {"Last-Event-ID?", "string", "with SSE: a cursor that overrides the start"},
-    {0},
-};
-
-static const struct api_field topics_query[] = {
-    {"filter?", "string[]", "read the messages of up to 16 filters instead of the list"},
-    {"prefix?", "string", "list only the topics that begin with this text"},
-    {"after?", "string", "continue the list after this topic"},
-    {0},
-};
-
-static const struct api_field ready_query[] = {
-    {"for?", "'publishes'", "ask only whether the broker accepts publishes"},
-    {0},
-};
-
-static const struct api_field right_query[] = {
-    {"publish?", "string", "a topic; give either this or subscribe"},
-    {"subscribe?", "string", "a topic or a filter"},
-    {"client_id?", "string", "the MQTT client id, for rules that use it"},
-    {0},
-};
-
-static const struct api_field early_query[] = {
-    {"early?", "0..1", "do not wait for deferred messages to reach the disk"},
-    {0},
-};
-
-static const struct api_field from_query[] = {
-    {"from?", "string", "the member next of the previous answer"},
-    {0},
-};
-
-static const struct api_field publish_query[] = {
-    {"acks?", "string", "the copies to wait for: 0 to 16, majority or all; 1 by default"},
-    {"timeout?", "string", "how long to wait for the copies; 5s by default"},
     {0},
 };
 
@@ -70,12 +21,6 @@ static const struct api_field publish_headers[] = {
     {"Hearsay-At?", "time", "publish it at this time"},
     {"Hearsay-Lamport?", "integer", "the message gets a later Lamport time"},
     {"Hearsay-After?", "string", "order it after the messages that this cursor covers"},
-    {0},
-};
-
-static const struct api_field removal_query[] = {
-    {"dry-run?", "0..1", "only count the messages"},
-    {"all?", "0..1", "confirms a filter that has only wildcards"},
     {0},
 };
 
@@ -97,63 +42,6 @@ static const struct api_field latest_headers[] = {
     {"Hearsay-Origin?", "string", "the broker that accepted it"},
     {"Hearsay-Time", "time", "when that broker accepted it"},
     {"Hearsay-Cursor?", "string", "where to continue reading; absent above 8 KiB"},
-    {0},
-};
-
-static const struct api_field group_query[] = {
-    {"topic?", "string", "the filter; a new group needs it, and it cannot be changed"},
-    {"start?", "string", "latest, earliest, a duration ago, or a time"},
-    {"lease?", "string", "how long a worker has for a message; 30s by default"},
-    {"attempts?", "integer", "attempts before a message becomes a dead letter; 10 by default"},
-    {"max-deliver?", "integer", "another name for attempts"},
-    {"retry?", "string", "the delay before the second attempt; 1s by default"},
-    {"in_flight?", "integer", "the most messages that all workers together have"},
-    {"per_worker?", "integer", "the same for one connection; 0 means no limit"},
-    {"ordered_by?", "integer", "how many levels of a topic form the ordering key"},
-    {0},
-};
-
-static const struct api_field take_query[] = {
-    {"limit?", "integer", "the most messages; 1 by default"},
-    {"wait?", "0..60", "seconds to wait for a message; 30 by default"},
-    {"hold?", "0..1", "give the messages to others when this connection ends"},
-    {0},
-};
-
-static const struct api_field settle_query[] = {
-    {"id", "string[]", "the ids of the messages"},
-    {"lease_token?", "string", "keeps a late call from ending any later lease"},
-    {"attempt?", "integer", "keeps a late call from ending a lease with another number"},
-    {0},
-};
-
-static const struct api_field delay_query[] = {
-    {"delay?", "string", "the duration before the messages are handed out again"},
-    {0},
-};
-
-static const struct api_field sessions_query[] = {
-    {"limit?", "1..1000", "the most sessions; 100 by default"},
-    {"from?", "integer", "the member next of the previous answer"},
-    {"client?", "string", "show only the session with this client id"},
-    {"search?", "string", "any part of a client id, user, address or reason for leaving"},
-    {"all?", "0..1", "1 asks all brokers"},
-    {"ended?", "0..1", "1 also lists recent clients whose sessions have ended"},
-    {0},
-};
-
-static const struct api_field refusals_query[] = {
-    {"limit?", "1..1000", "the most refusals; 1000 by default"},
-    {"search?", "string", "any part of a client id, user, address, subject or code"},
-    {"all?", "0..1", "1 asks all brokers"},
-    {0},
-};
-
-static const struct api_field sizes_query[] = {
-    {"prefix?", "string", "sum only the topics that begin with this text"},
-    {"levels?", "1..32", "sum by so many levels after the prefix; 1 by default"},
-    {"limit?", "1..1000", "the most rows; 100 by default"},
-    {"estimate?", "0..1", "1 reads only a sample of a long log, which takes about a second"},
     {0},
 };
 
@@ -239,7 +127,7 @@ const struct api_operation api_operations[] = {
         .id        = "readMessages",
         .path      = "/topics/{topic}",
         .path_help = FILTER,
-        .query     = read_query,
+        .query     = &http_poll_params,
         .headers   = read_headers,
         .answers   = read_answers,
     },
@@ -248,7 +136,7 @@ const struct api_operation api_operations[] = {
         .id        = "publish",
         .summary   = "publish the body, with its Content-Type and all Hearsay-Meta-* headers",
         .path_help = "the topic",
-        .query     = publish_query,
+        .query     = &http_publish_params,
         .headers   = publish_headers,
         .body      = API_CONTENT({"application/octet-stream", "bytes"}, {"*/*", "bytes"}),
         .answers   = publish_answers,
@@ -256,35 +144,31 @@ const struct api_operation api_operations[] = {
     {
         .route      = "GET /topics",
         .id         = "listTopics",
-        .query      = topics_query,
-        .more_query = read_query,
+        .query      = &http_topics_params,
+        .more_query = &http_filters_params,
         .headers    = read_headers,
         .answers    = topics_answers,
     },
     {
         .route   = "POST /topics",
         .id      = "publishLines",
-        .query   = publish_query,
+        .query   = &http_publish_params,
         .body    = API_CONTENT({NDJSON, "PublishLine"}),
         .answers = lines_answers,
     },
     {
-        .route      = "DELETE /topics/{filter}",
-        .id         = "deleteMessages",
-        .path       = "/topics/{topic}",
-        .path_help  = FILTER,
-        .query      = API_FIELDS({"before?", "string", "only messages before this age or time"},
-                                 {"messages-only?", "0..1", "keep the statistics of the messages"}),
-        .more_query = removal_query,
-        .answers    = JSON_ANSWER("the progress at each broker", "Deleted"),
+        .route     = "DELETE /topics/{filter}",
+        .id        = "deleteMessages",
+        .path      = "/topics/{topic}",
+        .path_help = FILTER,
+        .query     = &http_delete_params,
+        .answers   = JSON_ANSWER("the progress at each broker", "Deleted"),
     },
     {
-        .route      = "DELETE /topics",
-        .id         = "deleteMessagesById",
-        .query      = API_FIELDS({"id", "string", "1 to 256 ids, separated by commas"},
-                                 {"messages-only?", "0..1", "keep the statistics of the messages"}),
-        .more_query = removal_query,
-        .answers    = JSON_ANSWER("the progress at each broker", "Deleted"),
+        .route   = "DELETE /topics",
+        .id      = "deleteMessagesById",
+        .query   = &http_delete_ids_params,
+        .answers = JSON_ANSWER("the progress at each broker", "Deleted"),
     },
     {
         .route   = "GET /deletions",
@@ -295,30 +179,28 @@ const struct api_operation api_operations[] = {
         .route     = "GET /latest/{topic}",
         .id        = "readLatest",
         .path_help = "the topic",
-        .query     = early_query,
+        .query     = &http_latest_params,
         .headers   = condition_headers,
         .answers   = latest_answers,
     },
     {
-        .route      = "GET /latest",
-        .id         = "readLatestOfTopics",
-        .query      = API_FIELDS({"topic", "string[]", "up to 100 topics"}),
-        .more_query = early_query,
-        .answers    = JSON_ANSWER("the newest messages", "LatestList"),
+        .route   = "GET /latest",
+        .id      = "readLatestOfTopics",
+        .query   = &http_values_params,
+        .answers = JSON_ANSWER("the newest messages", "LatestList"),
     },
     {
-        .route      = "GET /retained/{filter}",
-        .id         = "readRetained",
-        .path_help  = FILTER,
-        .query      = from_query,
-        .more_query = early_query,
-        .answers    = JSON_ANSWER("a page of retained messages", "RetainedPage"),
+        .route     = "GET /retained/{filter}",
+        .id        = "readRetained",
+        .path_help = FILTER,
+        .query     = &http_retained_params,
+        .answers   = JSON_ANSWER("a page of retained messages", "RetainedPage"),
     },
     {
         .route     = "DELETE /retained/{filter}",
         .id        = "clearRetained",
         .path_help = FILTER,
-        .query     = removal_query,
+        .query     = &http_clear_params,
         .answers   = JSON_ANSWER("the number of messages", "Cleared"),
     },
     {
@@ -326,7 +208,7 @@ const struct api_operation api_operations[] = {
         .id        = "listDelayed",
         .path      = "/delayed/{filter_or_id}",
         .path_help = FILTER,
-        .query     = from_query,
+        .query     = &http_delayed_params,
         .answers   = JSON_ANSWER("up to 1000 messages", "DelayedList"),
     },
     {
@@ -352,7 +234,8 @@ const struct api_operation api_operations[] = {
         .id        = "defineGroup",
         .summary   = "make or change a work group",
         .path_help = GROUP,
-        .query     = group_query,
+        .query     = &http_group_call_params,
+        .only      = "topic,start,lease,attempts,max-deliver,retry,in_flight,per_worker,ordered_by",
         .answers   = JSON_ANSWER("the definition is on disk", "GroupDefined"),
     },
     {
@@ -361,7 +244,8 @@ const struct api_operation api_operations[] = {
         .path      = "/groups/{name}/take",
         .summary   = "wait for messages, and lease them",
         .path_help = GROUP,
-        .query     = take_query,
+        .query     = &http_group_call_params,
+        .only      = "limit,wait,hold",
         .answers   = take_answers,
     },
     {
@@ -370,38 +254,39 @@ const struct api_operation api_operations[] = {
         .path      = "/groups/{name}/done",
         .summary   = "finish leased messages",
         .path_help = GROUP,
-        .query     = settle_query,
+        .query     = &http_group_call_params,
+        .only      = "id,lease_token,attempt",
         .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
-        .route      = "POST /groups/{name}",
-        .id         = "failMessages",
-        .path       = "/groups/{name}/fail",
-        .summary    = "give messages back as a failed attempt",
-        .path_help  = GROUP,
-        .query      = settle_query,
-        .more_query = delay_query,
-        .answers    = JSON_ANSWER("the number of messages", "Settled"),
+        .route     = "POST /groups/{name}",
+        .id        = "failMessages",
+        .path      = "/groups/{name}/fail",
+        .summary   = "give messages back as a failed attempt",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "id,lease_token,attempt,delay",
+        .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
-        .route      = "POST /groups/{name}",
-        .id         = "postponeMessages",
-        .path       = "/groups/{name}/later",
-        .summary    = "give messages back without using up an attempt",
-        .path_help  = GROUP,
-        .query      = settle_query,
-        .more_query = delay_query,
-        .answers    = JSON_ANSWER("the number of messages", "Settled"),
+        .route     = "POST /groups/{name}",
+        .id        = "postponeMessages",
+        .path      = "/groups/{name}/later",
+        .summary   = "give messages back without using up an attempt",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "id,lease_token,attempt,delay",
+        .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
-        .route      = "POST /groups/{name}",
-        .id         = "extendLeases",
-        .path       = "/groups/{name}/extend",
-        .summary    = "extend the leases of messages",
-        .path_help  = GROUP,
-        .query      = settle_query,
-        .more_query = API_FIELDS({"lease?", "string", "the duration of the lease, from now on"}),
-        .answers    = JSON_ANSWER("the number of messages", "Settled"),
+        .route     = "POST /groups/{name}",
+        .id        = "extendLeases",
+        .path      = "/groups/{name}/extend",
+        .summary   = "extend the leases of messages",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "id,lease_token,attempt,lease",
+        .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
         .route     = "DELETE /groups/{name}",
@@ -423,20 +308,20 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /sessions",
         .id      = "listSessions",
-        .query   = sessions_query,
+        .query   = &http_sessions_params,
         .answers = JSON_ANSWER("a part of the sessions", "SessionList"),
     },
     {
         .route     = "DELETE /sessions/{id}",
         .id        = "kickClient",
         .path_help = "the client id",
-        .query     = API_FIELDS({"end?", "0..1", "1 also ends the session"}),
+        .query     = &http_kick_params,
         .answers   = JSON_ANSWER("the client is no longer connected", "Kicked"),
     },
     {
         .route   = "GET /refusals",
         .id      = "listRefusals",
-        .query   = refusals_query,
+        .query   = &http_refusals_params,
         .answers = JSON_ANSWER("the refusals, the newest first", "RefusalList"),
     },
     {
@@ -452,7 +337,7 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /sizes",
         .id      = "listSizes",
-        .query   = sizes_query,
+        .query   = &http_sizes_params,
         .answers = JSON_ANSWER("the sums", "SizeList"),
     },
     {
@@ -479,7 +364,7 @@ const struct api_operation api_operations[] = {
         .route     = "GET /users/{name}",
         .id        = "checkRight",
         .path_help = "the user's name",
-        .query     = right_query,
+        .query     = &http_user_check_params,
         .answers   = JSON_ANSWER("the decision", "Right"),
     },
     {
@@ -514,7 +399,7 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /readyz",
         .id      = "checkReadiness",
-        .query   = ready_query,
+        .query   = &http_readyz_params,
         .answers = ready_answers,
     },
     {
