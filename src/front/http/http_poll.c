@@ -246,7 +246,9 @@ static const struct http_param rows[] = {
     [LAST]      = HTTP_PARAM("last", NUMBER, "read only the last messages of a range", .min = 1,
                              .max = RANGE_LAST_MAX),
     [ORDER]     = HTTP_PARAM("order", CHOICE, "read a range, with these messages first",
-                             .schema = "'oldest'|'newest'", .wrong = "order must be oldest or newest"),
+                             .schema = "'oldest'|'newest'",
+                             .wrong  = "order must be oldest "
+                                           "or newest"),
     [PAGE]      = HTTP_PARAM("page", TEXT, "the member next of a range's previous page"),
     [WAIT]      = HTTP_PARAM("wait", NUMBER, "seconds to wait for the first message; 30 by default",
                              .max = 60, .preset = 30, .has_near_misses = true,

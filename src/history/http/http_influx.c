@@ -138,7 +138,8 @@ static const struct http_param rows[] = {
         "q", SPACED, "statements in InfluxQL; a POST may have the parameters in a form instead"),
     [DATABASE] = HTTP_PARAM("db", SPACED, "any name"),
     [EPOCH]    = HTTP_PARAM("epoch", SPACED,
-                            "ns, u, ms, s, m or h: times are numbers of this unit, and not RFC 3339"),
+                            "ns, u, ms, s, m or h: times are numbers "
+                               "of this unit, and not RFC 3339"),
     [VALUES]   = HTTP_PARAM("params", SPACED, "a JSON object with the value of each $NAME"),
     HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
     HTTP_PARAM("p", RAW, "the user's secret"),

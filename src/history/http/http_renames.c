@@ -221,8 +221,9 @@ enum { FROM, TO, AT };
 static const struct http_param rows[] = {
     [FROM] = HTTP_PARAM("from", NAME, "the old name: TOPIC or TOPIC#FIELD", .is_required = true),
     [TO]   = HTTP_PARAM("to", NAME, "the new name", .is_required = true),
-    [AT]   = HTTP_PARAM(
-          "at", TEXT, "the old name counts until this time; by default, the new one's first reading"),
+    [AT]   = HTTP_PARAM("at", TEXT,
+                        "the old name counts until this time; by "
+                          "default, the new one's first reading"),
 };
 const struct http_params http_rename_params      = {HTTP_ROWS(rows), .form = FORM_ALWAYS,
                                                     CORRECTION_STRICT("from, to, at")};

@@ -295,10 +295,11 @@ static const struct http_param rows[] = {
                           .wrong  = "format must be json or csv, or columns"),
     [VALUE]  = HTTP_PARAM("value", TEXT,
                           "with format=columns: mean, min, max, last, count, sum, or a figure"),
-    [WITH]   = HTTP_PARAM(
-          "with", TEXT, "a list of average, increase and integral; total adds the whole range to CSV",
-          .schema = "string", .is_list = true),
-    [EARLY] = HTTP_PARAM_EARLY,
+    [WITH]   = HTTP_PARAM("with", TEXT,
+                          "a list of average, increase and integral; "
+                            "total adds the whole range to CSV",
+                          .schema = "string", .is_list = true),
+    [EARLY]  = HTTP_PARAM_EARLY,
 };
 const struct http_params http_series_params = {HTTP_ROWS(rows),
                                                .bad_escape = {400, "bad_request", URL_BAD_ESCAPE}};

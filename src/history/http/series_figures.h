@@ -1,7 +1,7 @@
 /* series_figures.h - the reads behind GET /series?with=average,increase,integral.
  *
- * The figures (history/series/course.h) need readings beyond the range, so they have reads of their own,
- * which follow that of the points.  The statistics find the last reading before the range
+ * The figures (history/series/course.h) need readings beyond the range, so they have reads of their
+ * own, which follow that of the points.  The statistics find the last reading before the range
  * themselves.  For other topics, two further reads look for it in the log. */
 #ifndef FRONT_HTTP_SERIES_FIGURES_H
 #define FRONT_HTTP_SERIES_FIGURES_H
