@@ -114,6 +114,10 @@ $(BUILD)/libllhttp.a: $(LLHTTP_OBJ)
 	@mkdir -p $(@D)
 	rm -f $@ && $(AR) rcs $@ $^
 
+# Users choose log levels by the broker's modules, so the layers log under those names (base/trace.h).
+$(foreach f,history/server automation bridge jetstream,$(call obj_of,$(f))): ALLFLAGS += -DTRACE_AS=TRACE_OF_SERVER
+$(call obj_of,history/store): ALLFLAGS += -DTRACE_AS=TRACE_OF_STORE
+
 # The schema is kept as SQL and embedded as strings.
 vpath %.sql src/store src/history/store
 $(BUILD)/gen/%.inc: %.sql

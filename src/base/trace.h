@@ -89,4 +89,9 @@ trace_module_of(const char *file)
 #undef STANDS_IN
 }
 
+/* The Makefile names the module of each folder that lies above the broker. */
+#ifdef TRACE_AS
+#define trace_module_of(file) TRACE_AS
+#endif
+
 #endif
