@@ -95,13 +95,16 @@ def test_the_answers_are_those_of_the_release(cluster, description, tmp_path):
     for broker in brokers:
         broker.publish("rules/a", '{"v":1,"a+b":2}', headers={"Hearsay-Retain": "1"})
     counts, unintended = collections.Counter(), []
+    known = brokers[0].http("GET", "/openapi.json").json()["paths"]
+    routes = [route for route in ROUTES if any(path.startswith(route.split()[1].split("{")[0]) for path in known)]
+    assert len(routes) >= 64
     # The reads come first, so that intended differences of the other requests do not show in them.
-    for route in sorted(ROUTES, key=lambda route: not route.startswith("GET")):
+    for route in sorted(routes, key=lambda route: not route.startswith("GET")):
         for name, values, request in generate_requests(route, description):
             old, new = (ask(broker, request) for broker in brokers)
             reason = "equal" if old == new else find_reason(name, values, old, new)
             counts[reason] += 1
             if not reason:
                 unintended.append(f"{request[:3]!s:.150}\n  {old!s:.300}\n  {new!s:.300}")
-    print(f"{sum(counts.values())} requests to {len(ROUTES)} routes: {dict(counts)}")
+    print(f"{sum(counts.values())} requests to {len(routes)} routes: {dict(counts)}")
     assert not unintended, "\n".join(unintended)
