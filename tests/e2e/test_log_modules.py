@@ -3,8 +3,10 @@
 import json
 import os
 
+import pytest
+
 from cluster import wait_for
-from test_hooks import write
+from test_hooks import hook, write
 
 
 def modules_of(broker, start):
@@ -12,11 +14,12 @@ def modules_of(broker, start):
     return {line["module"] for line in lines if line["text"].startswith(start)}
 
 
-def test_alarms_log_as_server_and_the_statistics_as_store(cluster):
+@pytest.mark.loopback_only
+def test_hooks_log_as_server_and_the_statistics_as_store(cluster):
     # Broken if `trace = store=debug`, or a filter on the key `module`, loses the lines of a layer.
-    write(cluster, "a.conf", 'trace-format = json\nstatistics = 1y\n[alarm "warm"]\ntopic = t\nwhen = value() > 1\n')
+    write(cluster, "a.conf", "trace-format = json\nstatistics = 1y\n" + hook("door", "http://127.0.0.1:9/"))
     [broker] = cluster.make(1, args=["--config", "a.conf"])
-    assert wait_for(lambda: modules_of(broker, "alarm warm"), what="a line of the alarm") == {"server"}
+    assert wait_for(lambda: modules_of(broker, "hook door"), what="a line of the hook") == {"server"}
     broker.stop()
     with open(os.path.join(broker.data, "statistics.db"), "wb") as file:
         file.write(b"damaged " * 1024)
