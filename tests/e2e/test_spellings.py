@@ -36,6 +36,7 @@ def test_a_chart_finds_either_spelling(meter):
 def test_a_removal_never_guesses(meter):
     # Broken if the readings of the wrong field are removed, or none.
     assert "%2B" in meter.http("DELETE", "/series/my%20plug?field=x+y" + SPAN).json()["detail"]
+    assert meter.http("DELETE", "/series/my%20plug?field=x%2By&field=x+y" + SPAN).status == 400
     for field, value in ("Total+power", 1), ("A+", 2), ("x%2By", 3):
         assert meter.http("DELETE", f"/series/my%20plug?field={field}{SPAN}").json()["max"] == value
     assert chart(meter, "field=Total%20power&field=A%2B&field=x%2By&field=x%20y") == [4]
@@ -54,6 +55,7 @@ def test_a_rename_never_guesses(meter):
     assert chart(meter, "field=all+power") == [1]
     assert rename("z", "A+")["to"] == "my plug#A+"
     assert rename("A+", "B+")["to"] == "my plug#B+"
+    assert rename("L1%2BL2+sum", "C+")["to"] == "my plug#C+"
     assert undo("Total+power")["from"] == "my plug#Total power"
     assert rename("x%2By", "p")["readings"] == rename("x%20y", "q")["readings"] == 1
     assert "%2B" in undo("x+y")["detail"]
@@ -85,6 +87,9 @@ def test_a_right_is_checked_for_a_client_id_with_a_space(broker):
     assert broker.http("POST", "/users/u", json.dumps(user)).status == 200
     for client, allowed in ("my+lamp", "all"), ("my%2Blamp", "none"):
         assert broker.http("GET", f"/users/u?publish=lamps/my+lamp&client_id={client}").json()["allowed"] == allowed
+    user |= {"hash": "sha256:" + "1" * 64, "publish": ["#"], "deny_publish": ["c/%c"]}
+    assert broker.http("POST", "/users/v", json.dumps(user)).status == 200
+    assert broker.http("GET", "/users/v?publish=c/x&client_id=e+f").json()["allowed"] == "none"
 
 
 def test_a_second_value_is_refused_only_if_it_would_be_lost(broker):

@@ -52,6 +52,9 @@ read_question(const struct http_arguments *a, uint8_t room[HTTP_HEAD_BYTES_MAX],
     q->is_publish = a->value[PUBLISH].text.p;
     q->topic      = a->value[q->is_publish ? PUBLISH : SUBSCRIBE].text;
     q->client     = http_value_or(&a->value[CLIENT_ID], "");
+    /* The client need not exist, so only the topic can show that a '+' means a space. */
+    if (a->value[CLIENT_ID].spaced.p && str_holds(q->topic, a->value[CLIENT_ID].spaced))
+        q->client = a->value[CLIENT_ID].spaced;
     if (!a->value[PUBLISH].text.p == !a->value[SUBSCRIBE].text.p)
         return "give either ?publish=TOPIC or ?subscribe=FILTER";
     if (http_url_decode(a->ask->param, room, &q->user) != ERR_OK)
@@ -79,12 +82,6 @@ http_user_check(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     buf_init(&reason, 0);
     buf_reset(out);
     enum right_extent extent = server_explain_right(conn_server(c), &question, &reason);
-    question.client          = a.value[CLIENT_ID].spaced;
-    if (question.client.p && server_explain_right(conn_server(c), &question, out) > extent) {
-        buf_reset(&reason);
-        extent = server_explain_right(conn_server(c), &question, &reason);
-    }
-    buf_reset(out);
     buf_sayf(out, "{\"allowed\":\"%s\",\"reason\":", extent_name[extent]);
     render_text(out, buf_str(&reason));
     render(out, STR("}\n"));

@@ -118,11 +118,13 @@ would_change_result(const struct http_param *row, struct str raw, const struct h
 }
 
 static bool
-is_other_value(const struct http_param *row, struct str raw, struct str first, struct arena *arena)
+is_other_value(const struct http_param *row, struct str raw, const struct http_value *first,
+               struct arena *arena)
 {
-    struct http_value v;
+    struct http_value v = {0};
     return row->type != PARAM_RAW &&
-           (!decode_value(row->type, raw, arena, &v) || !str_eq(v.text, first));
+           (!decode_value(row->type, raw, arena, &v) || !str_eq(v.text, first->text) ||
+            !str_eq(v.spaced, first->spaced));
 }
 
 /* Returns the index of the row with this name, or params->count. */
@@ -208,7 +210,7 @@ http_params_parse(struct conn *c, const struct http_ask *ask, const struct http_
                 read_value(params, row, raw, v, a);
             } else if ((params->repeated || (row->is_single && first->is_in[source] &&
                                              would_change_result(row, raw, a))) &&
-                       is_other_value(row, raw, first->text, ask->arena)) {
+                       is_other_value(row, raw, first, ask->arena)) {
                 note_mistake(a, params->repeated ? params->repeated : row->repeated);
             }
             first->is_in[source] = true;

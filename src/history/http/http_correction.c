@@ -161,8 +161,10 @@ http_correction_spell(struct conn *c, struct correction_read *r, struct str topi
         http_correction_refuse(c, CORRECTION_AMBIGUOUS);
         return ERR_REFUSED;
     }
-    *field    = s->exists[0] || (s->prefers_plus && !s->exists[1]) ? *field : s->spaced;
-    s->spaced = (struct str){0};
+    /* Meters have fields such as "A+", and hardly any name ends with a space. */
+    bool prefers_plus = s->prefers_plus || s->spaced.p[s->spaced.n - 1] == ' ';
+    *field            = s->exists[0] || (prefers_plus && !s->exists[1]) ? *field : s->spaced;
+    s->spaced         = (struct str){0};
     return ERR_OK;
 }
 
