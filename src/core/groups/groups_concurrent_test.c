@@ -1,5 +1,4 @@
-/* Tests of two brokers that create the same work group at once, each with its own start
- * position. */
+/* Tests of two brokers that create, change or serve the same work group at once. */
 #include "core/groups/groups_part.h"
 
 #include "tests/unit.h"
@@ -11,6 +10,7 @@ static struct groups    *at[BROKERS];
 static struct addr       addr[BROKERS];
 static struct mono       now;
 static uint64_t          lamport;
+static bool              is_ill[BROKERS];
 
 static bool
 has(const void *ctx, struct mark m)
@@ -84,10 +84,13 @@ write_all(int i)
 static bool
 turn(int i)
 {
-    const struct groups_view view = {
-        .now = now, .token = {1, addr[Y], 6}, .count = BROKERS, .at = addr};
-    struct group_action a;
-    bool                any = false;
+    const struct groups_view view = {.now             = now,
+                                     .token           = {1, addr[Y], 6},
+                                     .count           = BROKERS,
+                                     .at              = addr,
+                                     .gives_up_leases = is_ill[i]};
+    struct group_action      a;
+    bool                     any = false;
     groups_turn(at[i], &view);
     for (; groups_next_action(at[i], &a); any = true) {
         if (a.kind == GROUP_SEND)
@@ -142,11 +145,130 @@ what_only_one_knows_to_be_done_is_told(void **state)
         groups_free(at[i]);
 }
 
+static void
+apply_everywhere(struct paper *papers, int count)
+{
+    for (struct paper *p = papers; p < papers + count; p++) {
+        for (int i = 0; i < BROKERS; i++)
+            groups_on_record(at[i], &p->record, now);
+        tear(p);
+    }
+}
+
+/* Returns the number of records, of which the last is the definition. */
+static int
+write_change(int i, struct group_options options, struct paper *papers)
+{
+    const struct group_definition d = {.name = STR("g"), .filter = STR("t/#"), .options = options};
+    struct paper                 *p = papers;
+    for (uint32_t index = 0; group(i) && index < GROUP_SETTINGS; index++)
+        if (group_write_setting(group(i), &d, index, &p->headers, &p->body))
+            finish_paper(p++);
+    groups_define(at[i], &d, &p->headers, &p->body);
+    finish_paper(p);
+    return (int)(p - papers) + 1;
+}
+
+static void
+open_pair(uint64_t lease_ms)
+{
+    struct paper definition = {0};
+    now                     = (struct mono){5000};
+    for (int i = 0; i < BROKERS; i++) {
+        addr[i]   = (struct addr){.family = 4, .port = (uint16_t)i};
+        at[i]     = groups_new(&addr[i], 100 + (uint64_t)i, 1 + (uint64_t)i, has, NULL);
+        is_ill[i] = false;
+    }
+    apply_everywhere(
+        &definition,
+        write_change(X, (struct group_options){lease_ms, 100, 3, .in_flight = 10}, &definition));
+}
+
+static int
+close_pair(void **state)
+{
+    (void)state;
+    for (int i = 0; i < BROKERS; i++)
+        groups_free(at[i]);
+    return 0;
+}
+
+/* Broken if a partition loses one side's option, or leaves it out of the stored definition. */
+static void
+changes_to_different_options_are_merged(void **state)
+{
+    struct paper            papers[2 * GROUP_SETTINGS + 2] = {0};
+    struct group_definition merged;
+    size_t                  index = 0;
+    (void)state;
+    open_pair(1000);
+    int count = write_change(X, (struct group_options){2000, 100, 3, .in_flight = 10}, papers);
+    count += write_change(Y, (struct group_options){1000, 100, 9, .in_flight = 10}, papers + count);
+    assert_int_equal(count, 4);
+    apply_everywhere(papers, count);
+    assert_ptr_equal(groups_next_to_restate(at[Y], &index, &merged), group(Y));
+    assert_int_equal(merged.options.lease_ms, 2000);
+    assert_int_equal(merged.options.attempts, 9);
+    assert_memory_equal(group_options_of(group(X)), &merged.options, sizeof merged.options);
+}
+
+static void
+run_turns(void)
+{
+    for (int i = 0; i < ROUNDS_MAX; i++)
+        turn(i % BROKERS);
+}
+
+/* Worker 11 holds the first message at X, and worker 12 waits at Y, when X falls ill. */
+static void
+fall_ill_with_a_lease(uint64_t lease_ms)
+{
+    open_pair(lease_ms);
+    group_wait(group(X), 11, 1);
+    run_turns();
+    group_on_message(group(Y), first, (struct wall){1}, STR("t/a"), 0);
+    run_turns();
+    assert_true(group_is_leased_to(group(X), first, 11, 1));
+    group_wait(group(Y), 12, 1);
+    is_ill[X] = true;
+}
+
+/* Broken if a job waits out its lease at a broker that cannot store, or loses an attempt there. */
+static void
+an_ill_broker_gives_up_its_leases_without_a_record(void **state)
+{
+    (void)state;
+    fall_ill_with_a_lease(3600000);
+    uint64_t records = lamport;
+    run_turns();
+    assert_true(group_is_leased_to(group(Y), first, 12, 1));
+    assert_int_equal(lamport, records);
+    assert_false(group_is_leased_to(group(X), first, 11, 1));
+    assert_false(group_is_token_outdated(group(Y), first, group_lease_token(group(Y), first)));
+}
+
+/* Broken if the next broker can post a later message while the ill one's request is still open. */
+static void
+a_hook_moves_only_when_its_request_has_ended(void **state)
+{
+    (void)state;
+    fall_ill_with_a_lease(UINT64_C(2) * CLIENT_LEASE_MS_MAX);
+    group_on_message(group(Y), (struct mark){8, 2}, (struct wall){2}, STR("t/a"), 0);
+    run_turns();
+    assert_true(group_is_waiting(group(Y), 12));
+    group_take_back(group(X), 11, (struct mono){0});
+    run_turns();
+    assert_true(group_is_leased_to(group(Y), first, 12, 1));
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_only_one_knows_to_be_done_is_told),
+        cmocka_unit_test_teardown(changes_to_different_options_are_merged, close_pair),
+        cmocka_unit_test_teardown(an_ill_broker_gives_up_its_leases_without_a_record, close_pair),
+        cmocka_unit_test_teardown(a_hook_moves_only_when_its_request_has_ended, close_pair),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
