@@ -295,6 +295,16 @@ await_page(struct conn *c, struct retained_sender *r)
     return true;
 }
 
+/* Has the client got messages elsewhere that are still on their way to this log?  A repeat would
+ * then replace them with older states, and normal delivery would skip them when they arrive. */
+static bool
+is_repeat_premature(const struct mqtt_session *s)
+{
+    return s->retained->settled.count > 0 && s->resumes_by_vector &&
+           !vector_covers(server_visible_vector(s->server), &s->seen) &&
+           vector_covers(server_latest_vector(s->server), &s->seen);
+}
+
 bool
 mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
 {
@@ -302,7 +312,7 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
     struct subscription    *subscription;
     if (!r)
         return true;
-    if (mqtt_absence_delays_retained(m->absence, m->sub)) {
+    if (mqtt_absence_delays_retained(m->absence, m->sub) || is_repeat_premature(m->session)) {
         schedule_retry(r);
         return true;
     }
