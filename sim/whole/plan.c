@@ -104,7 +104,7 @@ plan_draw(uint64_t seed)
         plan.faults |= draw_classes(&r, FILES);
     if (profile->families & CUTS && prng_below(&r, 3) == 0)
         plan.faults |= draw_classes(&r, WEEKS);
-    if (prng_below(&r, 6) == 0)
+    if (seed % 6 == 1) /* so that even a short series of seeds has some */
         plan.faults |= draw_classes(&r, ILLNESSES);
     return plan;
 }
