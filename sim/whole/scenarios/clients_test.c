@@ -178,6 +178,7 @@ SCENARIO(events_wait_for_a_busy_log)
 {
     open_cluster(1, false);
     machine_set_option(A, "client-events", "yes");
+    machine_set_option(A, "disk-timeout", "2m");
     start_cluster(1);
     struct actor *camera = connects(A, "client=camera");
     publishes(camera, "topic=t payload=first qos=1");

@@ -154,6 +154,8 @@ SCENARIO(a_settled_job_is_not_given_back)
  * after waiting a minute for the disk. */
 SCENARIO(an_expired_job_is_not_given_back_after_a_read_timeout)
 {
+    open_cluster(2, false);
+    machine_set_option(A, "disk-timeout", "2m");
     start_cluster(2);
     make_group("&lease=10s&attempts=1");
     asks(A);
