@@ -321,7 +321,6 @@ duties_judge(void)
 void
 duties_configure(struct buf *sections)
 {
-    duties.other_handler = web_set_handler(serve_hook);
     buf_sayf(sections, "[hook \"duty-hook\"]\ntopic = probe/duty/hook/+\nurl = " HOOK_URL "\n"
                        "[alarm \"duty\"]\ntopic = probe/duty/alarm/+\nwhen = value() >= 0\n");
 }
@@ -329,6 +328,7 @@ duties_configure(struct buf *sections)
 void
 troupe_duties(void)
 {
+    duties.other_handler = web_set_handler(serve_hook);
     /* A job that a broker takes with it waits for its lease, which must be well below 30 s. */
     cast_prepare("POST /groups/duty?topic=probe/duty/job/%23&lease=5s", STR(""));
     for (struct station *s = duties.station; s < duties.station + WORLD_BROKERS_MAX; s++) {

@@ -24,9 +24,10 @@
 
 enum { DUTIES_RESUME_MS = 30000 };
 
-/* Appends the sections that all brokers need.  Call it after any other web_set_handler(). */
+/* Appends the sections that all brokers need. */
 void duties_configure(struct buf *sections);
-/* Starts the clients in a cluster that is whole.  They make errands until the run is finishing. */
+/* Starts the clients in a cluster that is whole.  They make errands until the run is finishing.
+ * Call it after any other web_set_handler(). */
 void troupe_duties(void);
 /* Replaces DUTIES_RESUME_MS, for a fault that the promise does not cover. */
 void duties_set_bound(uint32_t ms);
