@@ -369,4 +369,68 @@ SCENARIO(a_restored_session_yields_to_a_connection_with_a_lower_stamp)
     expect_text(payloads(lamp), "meanwhile later");
 }
 
+/* A gives way to C's later connection, but A's record has the higher Lamport time and stays.  If
+ * that record went on following A's checkpoint, B would skip the message. */
+SCENARIO(a_broker_that_gives_way_leaves_a_record_with_a_position)
+{
+    start_cluster(3);
+    struct actor *lamp   = connects(A, "client=lamp expiry=3600");
+    struct actor *button = connects(A, "client=button");
+    subscribes(lamp, "filter=t qos=2");
+    world_run_for(2000);
+    net_isolate(1 << C);
+    world_run_for(20000);
+    for (int i = 0; i < 20; i++) { /* A writes the record again after the last PUBREC */
+        publishes(button, "topic=t payload=off qos=2");
+        accepts(lamp, "payload=off");
+    }
+    world_run_for(2000);
+    vanishes(lamp);
+    reconnects(lamp, C, "present=1");
+    resets(lamp);
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+
+    subscribes(connects(A, "client=fan expiry=3600"), "filter=u qos=1"); /* needs checkpoints */
+    publishes(button, "topic=t payload=on qos=1");
+    machine_cut_power(C);
+    reconnects(lamp, A, NULL);
+    world_run_for(500);
+    resets(lamp);
+    world_run_for(5000);
+    reconnects(lamp, B, "present=1");
+    forgets_payloads(lamp);
+    acknowledges(lamp, true);
+    expect_within(5000, strstr(payloads(lamp), "on"));
+}
+
+/* The true session dies with A, which could write no record, and C's fork knows nothing of the
+ * publish at B. */
+SCENARIO(a_fork_does_not_vouch_for_a_later_connection)
+{
+    start_cluster(3);
+    struct actor *meter = connects(B, "client=meter expiry=3600");
+    world_run_for(2000);
+    net_isolate(1 << C);
+    disk_set_full(A, true);
+    world_run_for(20000);
+    reconnects(meter, C, "present=1");
+    publishes(meter, "topic=u payload=x qos=2");
+    reconnects(meter, B, "present=1");
+    for (int i = 0; i < 10; i++) /* B's Lamport time passes that of the fork */
+        publishes(meter, "topic=u payload=x qos=1");
+    sends(meter, "PUBLISH topic=t payload=once qos=2 id=77");
+    world_run_for(2000);
+    reconnects(meter, A, "present=1");
+    world_run_for(70000); /* B's lent copy ends */
+    machine_kill(A);
+    net_heal_all();
+    world_run_for(15000);
+    reconnects(meter, B, "present=1");
+    sends(meter, "PUBLISH topic=t payload=once qos=2 id=77 dup=1");
+    receives(meter, "PUBREC id=77");
+    expect_text(stored(B, "t"), "once");
+}
+
 SCENARIOS_MAIN

@@ -399,6 +399,15 @@ is_best(const struct mqtt_session *own, const struct server *s, const struct han
            session_copy_compare(session_copy_of(theirs), describe_own(own, theirs, image->id)) > 0;
 }
 
+/* Has this broker written the session's record after the connection with this stamp began?  A
+ * handover of that connection is then a fork, which knows nothing of the publishes made here. */
+static bool
+has_served_since(const struct server *s, const struct found_record *record, uint64_t stamp)
+{
+    return record->row && record->row->lamport > stamp &&
+           str_eq(record->row->origin, server_origin(s));
+}
+
 bool
 mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken, bool is_complete)
 {
@@ -414,6 +423,8 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
     bool                      is_sure = false;
     if (has_image && is_best(own, mqtt->server, taken->session, &image, &record)) {
         is_sure = adopt_handover(c, own, taken, &image, &record) && is_complete;
+        if (!is_complete && has_served_since(mqtt->server, &record, image.stamp))
+            mqtt_dedup_limit_stamp(mqtt_session_find(mqtt, client), image.stamp);
     } else if (own && !mqtt_is_lent(own)) {
         merge_other_sessions(c, own, taken->records);
         /* A crash may have lost the row which says that the session was handed over. */

@@ -170,7 +170,8 @@ yield_session(struct mqtt_session *s, bool has_ended)
     tracef(TRACE_DEBUG, "mqtt: another broker has %s the session of client '%.*s'",
            has_ended ? "ended" : "continued", STR_ARG(s->client));
     mqtt_session_abandon_will(s);
-    mqtt_position_abandon(s);
+    if (has_ended || s->position.state != POSITION_WRITTEN)
+        mqtt_position_abandon(s);
     mqtt_session_quit_shares(s);
     keep_as_lent(s, has_ended ? 0 : SESSION_COPY_KEEP_MS);
 }
@@ -239,8 +240,15 @@ mqtt_session_report(struct mqtt_session *s, struct ownership_fact fact)
 void
 mqtt_session_review(struct mqtt_session *s)
 {
-    if (s->ownership.rival != RIVAL_NONE && server_has_caught_up(s->server))
-        mqtt_session_report(s, (struct ownership_fact){.kind = ON_REVIEW});
+    if (s->ownership.rival == RIVAL_NONE || !server_has_caught_up(s->server))
+        return;
+    /* Stamps decide who keeps the session, but Lamport times decide which record stays.  That may
+     * be ours, so it needs its cursor before the checkpoint passes the session, as in a handover.
+     */
+    if (s->ownership.rival == RIVAL_NEWER && s->ownership.state == OWNED_AWAY &&
+        s->position.state == POSITION_DUE)
+        (void)!mqtt_records_flush_session(s);
+    mqtt_session_report(s, (struct ownership_fact){.kind = ON_REVIEW});
 }
 
 /* ---- the end of a connection ---- */
