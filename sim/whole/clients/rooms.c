@@ -31,6 +31,9 @@ static struct {
     uint32_t      reading_count;
     struct sensor sensor[ROOMS];
     struct caller eraser;
+    /* The highest Lamport time among the readings of the first room, now and at the last deletion.
+     */
+    uint64_t newest_stamp, deleted_stamp;
 } rooms;
 
 void
@@ -64,12 +67,21 @@ send_reading(void *ctx)
 }
 
 static void
+note_stamp(void *caller)
+{
+    uint64_t stamp;
+    if (str_to_u64(caller_member(caller, "lamport"), &stamp) && stamp > rooms.newest_stamp)
+        rooms.newest_stamp = stamp;
+}
+
+static void
 send_deletion(void *unused)
 {
     (void)unused;
-    if (!rooms.eraser.is_waiting && cast.phase == PHASE_BUSY)
-        caller_request(&rooms.eraser, cast_any_broker(), "DELETE /topics/room/0", STR(""),
-                       ANSWER_MS);
+    if (rooms.eraser.is_waiting || cast.phase != PHASE_BUSY)
+        return;
+    rooms.deleted_stamp = rooms.newest_stamp;
+    caller_request(&rooms.eraser, cast_any_broker(), "DELETE /topics/room/0", STR(""), ANSWER_MS);
 }
 
 void
@@ -78,7 +90,8 @@ troupe_rooms(void)
     rooms.is_active = true;
     for (struct sensor *s = rooms.sensor; s < rooms.sensor + ROOMS; s++) {
         s->room = (uint32_t)(s - rooms.sensor);
-        caller_init(&s->caller, "sensor", SITE_OUTSIDE, NULL, NULL);
+        caller_init(&s->caller, "sensor", SITE_OUTSIDE, s->room == 0 ? note_stamp : NULL,
+                    &s->caller);
         s->caller.secret = cast.secret;
         cast_repeat(50, s->room == 2 ? 20000 : 2500, send_reading, s);
         cast_on_stir(send_reading, s);
@@ -216,12 +229,15 @@ rooms_judge(void)
                              has_incident(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK |
                                           1u << INCIDENT_FLIPPED_BIT);
     bool is_orderly = !may_lack_messages && has_only_single_restarts();
+    char wrong_states[sizeof WRONG_STATES + TEXT_BYTES];
+    snprintf(wrong_states, sizeof wrong_states, "%s AND (w.topic <> 'room/0' OR w.lamport >= %llu)",
+             WRONG_STATES, (unsigned long long)rooms.deleted_stamp);
     world_count("alarms: orderly runs", rooms.is_active && is_orderly);
     for (uint32_t broker = 0; rooms.is_active && broker < WORLD_BROKERS_MAX; broker++) {
         if (!machine_is_member(broker))
             continue;
         inspect_file(broker, COUNTS, count_states, NULL);
-        expect_no_row("alarm_agrees_with_reading", broker, WRONG_STATES);
+        expect_no_row("alarm_agrees_with_reading", broker, wrong_states);
         if (!may_lack_messages) {
             expect_no_row("alarm_agrees_with_reading", broker, STATES_WITHOUT_READING);
             expect_no_row("reading_is_republished", broker, MISSING_COPIES);
