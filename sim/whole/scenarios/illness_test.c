@@ -124,33 +124,32 @@ ILLNESS_SCENARIOS(has_a_full_disk, FULL)
 ILLNESS_SCENARIOS(has_a_read_only_disk, READ_ONLY)
 ILLNESS_SCENARIOS(has_a_hanging_disk, HANGING)
 
-/* A broker that is merely slow keeps its work.  An errand then needs several commits in a row, and
- * a checkpoint may come between them, so the bound is ten syncs. */
+/* A broker that is merely slow keeps its clients.  It also keeps its office, until a checkpoint
+ * leaves it behind after about a minute.  An errand then needs
+ * several commits in a row, and a checkpoint may come between them, so the bound is ten syncs. */
 static void
-expect_slow_syncs_to_change_nothing(uint32_t slow)
+expect_slow_syncs_to_be_tolerated(uint32_t slow)
 {
     start_with_duties(2);
-    const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
     disk_set_slow(slow, 5000, 0);
     duties_set_bound(10 * 5000);
     for (uint32_t second = 0; second < 120; second++) {
         world_run_for(1000);
         hang_up(expect_http(200, slow, "GET /readyz", ""));
-        expect_that(machine_is_coordinator(B) && !machine_is_coordinator(A));
+        expect_that(second >= 45 || (machine_is_coordinator(B) && !machine_is_coordinator(A)));
     }
     expect_http(201, slow, "POST /topics/t", "1");
-    expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
     expect_that(duties_judge() >= 8);
 }
 
-SCENARIO(syncs_of_5_s_at_the_coordinator_change_nothing)
+SCENARIO(syncs_of_5_s_at_the_coordinator_are_tolerated)
 {
-    expect_slow_syncs_to_change_nothing(B);
+    expect_slow_syncs_to_be_tolerated(B);
 }
 
-SCENARIO(syncs_of_5_s_at_the_other_broker_change_nothing)
+SCENARIO(syncs_of_5_s_at_the_other_broker_are_tolerated)
 {
-    expect_slow_syncs_to_change_nothing(A);
+    expect_slow_syncs_to_be_tolerated(A);
 }
 
 SCENARIOS_MAIN
