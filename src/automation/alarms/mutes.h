@@ -1,4 +1,5 @@
-/* mutes.h - the mutes of alarms (automation/http/mutes.h), as the broker that runs an alarm sees them.
+/* mutes.h - the mutes of alarms (automation/http/mutes.h), as the broker that runs an alarm sees
+ * them.
  *
  * Each alarm has one record (mute_list.h).  A broker merges the versions that concurrent writes
  * leave, so the last write wins only for the topics that it has named. */

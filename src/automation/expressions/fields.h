@@ -4,8 +4,8 @@
  * keeps the fields of the recent bodies.  The whole body is the key, so no entry is ever stale.
  * A body with more than 64 KiB, counting the paths of its fields, is parsed for each call.
  *
- * The parser is that of the statistics (history/decode/reading.h).  Their samples would not do, because
- * text() also reads dates, long texts, and a number as it is written. */
+ * The parser is that of the statistics (history/decode/reading.h).  Their samples would not do,
+ * because text() also reads dates, long texts, and a number as it is written. */
 #ifndef SERVER_EXPRESSIONS_FIELDS_H
 #define SERVER_EXPRESSIONS_FIELDS_H
 

@@ -1,8 +1,8 @@
 /* aliases.h - finds the other names under which a broker has the readings of a series.
  *
- * A rename (history/series/renames.h) moves no data, and GET /readings does not follow it.  An *alias* of a
- * series is another name that shares its chart at some times.  After a rename of old to new at
- * noon, each of the two is an alias of the other until noon. */
+ * A rename (history/series/renames.h) moves no data, and GET /readings does not follow it.  An
+ * *alias* of a series is another name that shares its chart at some times.  After a rename of old
+ * to new at noon, each of the two is an alias of the other until noon. */
 #ifndef CLI_DATA_ALIASES_H
 #define CLI_DATA_ALIASES_H
 

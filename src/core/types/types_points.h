@@ -1,7 +1,8 @@
 /* types_points.h - the internal messages that carry imported readings through the log.
  *
- * The body is a list of blocks (history/series/block.h), each after its length as a varint.  Their points
- * get the id and the times of the message.  The headers tell a deletion what the body holds. */
+ * The body is a list of blocks (history/series/block.h), each after its length as a varint.  Their
+ * points get the id and the times of the message.  The headers tell a deletion what the body holds.
+ */
 #ifndef CORE_TYPES_TYPES_POINTS_H
 #define CORE_TYPES_TYPES_POINTS_H
 

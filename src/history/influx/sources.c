@@ -1,10 +1,11 @@
 /* sources.c - finds the series that FROM stands for.
  *
- * A *written* series is a topic below $influx (history/decode/influx_topic.h).  A statement lists the
- * written series first, because they decide whether a name is a tag or a field.  Any other topic
- * has the one tag `topic`, and belongs both to mqtt_consumer and to a measurement of its own name.
- * A written measurement of the same name hides either one.  In a database with written series,
- * lists and patterns skip the topics' own measurements, so that their results match InfluxDB's.
+ * A *written* series is a topic below $influx (history/decode/influx_topic.h).  A statement lists
+ * the written series first, because they decide whether a name is a tag or a field.  Any other
+ * topic has the one tag `topic`, and belongs both to mqtt_consumer and to a measurement of its own
+ * name. A written measurement of the same name hides either one.  In a database with written
+ * series, lists and patterns skip the topics' own measurements, so that their results match
+ * InfluxDB's.
  *
  * No default policy is stored.  A writer that names none writes to autogen, so a policy that the
  * database lacks stands for autogen.  A source without a policy reads autogen, or else the only

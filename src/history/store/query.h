@@ -5,7 +5,8 @@
  * through the days once, for all of them together.  query_part.h reads one topic of one day.
  *
  * Anything may happen to the statistics between two slices, so a query holds only ids.  A remainder
- * (history/series/remainder.h) lists the messages that the query has covered; the log supplies the rest. */
+ * (history/series/remainder.h) lists the messages that the query has covered; the log supplies the
+ * rest. */
 #ifndef STORE_STATISTICS_QUERY_H
 #define STORE_STATISTICS_QUERY_H
 

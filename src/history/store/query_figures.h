@@ -1,8 +1,8 @@
 /* query_figures.h - the part of a query (query_part.h) for a set with NEEDS_FIGURES.
  *
- * It gives one day of one topic to the set's courses (history/series/course.h).  An hour comes from its row
- * if the row has figures, and no step divides it.  Otherwise it comes from the blocks, unless they
- * turn out to have fewer readings than the row. */
+ * It gives one day of one topic to the set's courses (history/series/course.h).  An hour comes from
+ * its row if the row has figures, and no step divides it.  Otherwise it comes from the blocks,
+ * unless they turn out to have fewer readings than the row. */
 #ifndef STORE_STATISTICS_QUERY_FIGURES_H
 #define STORE_STATISTICS_QUERY_FIGURES_H
 

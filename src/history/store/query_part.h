@@ -1,9 +1,9 @@
 /* query_part.h - adds one topic's readings of one *period*, which is at most a day, to a set.
  *
  * A row that lies within the range and within one step is simply added.  The other rows are split
- * (history/series/split_row.h), and a scan of the blocks follows for them.  For example, a series from
- * 10:02 with steps of an hour takes the rows from 11:00 on, and the hour before from the blocks. If
- * that hour turns out to be bare, its rows of 5 minutes get the same treatment.
+ * (history/series/split_row.h), and a scan of the blocks follows for them.  For example, a series
+ * from 10:02 with steps of an hour takes the rows from 11:00 on, and the hour before from the
+ * blocks. If that hour turns out to be bare, its rows of 5 minutes get the same treatment.
  *
  * A busy topic's scan takes many slices.  It leaves out the messages that were counted after the
  * part began, since the rows lack them too. */

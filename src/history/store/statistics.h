@@ -6,10 +6,10 @@
  *     message -- decode --> sample --> buffer --> blocks --> rows
  *     import -----------------^                     '-> peers
  *
- * *Blocks* (history/series/block.h) are a set of samples, so they can be merged, fetched twice, or lose a
- * deleted reading.  *Rows* have the minimum, sum, maximum, last value and count of each *series*,
- * which is a field of a topic: for each 5 minutes of the last 30 days, and for each hour.  They
- * make long charts fast, and outlast the blocks.
+ * *Blocks* (history/series/block.h) are a set of samples, so they can be merged, fetched twice, or
+ * lose a deleted reading.  *Rows* have the minimum, sum, maximum, last value and count of each
+ * *series*, which is a field of a topic: for each 5 minutes of the last 30 days, and for each hour.
+ * They make long charts fast, and outlast the blocks.
  *
  * The statistics are a reader of the log.  Their *cursor* covers the messages that they have
  * counted, and is committed together with the blocks and rows.  So each message counts once,
