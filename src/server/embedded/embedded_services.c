@@ -113,8 +113,7 @@ static bool
 has_record(const struct server *s, struct mark m)
 {
     return embedded_has(s, m) ||
-           lost_records_ask(&s->embedded->lost_records, broker_journal(server_broker(s)), m,
-                            server_now(s));
+           lost_records_ask(&s->embedded->lost_records, server_broker(s), m, server_now(s));
 }
 
 const struct services embedded_services = {
