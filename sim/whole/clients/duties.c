@@ -247,6 +247,16 @@ find_ill_brokers(void)
     return ill & ANY_BROKER;
 }
 
+static bool
+may_be_removed(const struct errand *e)
+{
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (e->owed_by >> broker & 1 && faults_retention_ms(broker) > 0 &&
+            faults_retention_ms(broker) < cast_now() - e->began_at)
+            return true;
+    return false;
+}
+
 static void
 check_errand(struct errand *e)
 {
@@ -254,7 +264,7 @@ check_errand(struct errand *e)
     if (duties.ill >> e->broker & 1 && cast_now() - REPLICATION_MS - STEP_MS <= e->accepted_at)
         e->owed_by = 0;
     int64_t from = e->due_at > duties.changed_at ? e->due_at : duties.changed_at;
-    if (e->owed_by == 0 || cast_now() < from + duties.bound_ms)
+    if (e->owed_by == 0 || cast_now() < from + duties.bound_ms || may_be_removed(e))
         return;
     if (e->duty == DUTY_DELAY && incident_find(CLOCK_STEPS, ANY_BROKER, 0, WORLD_NEVER))
         return;

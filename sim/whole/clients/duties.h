@@ -12,9 +12,10 @@
  * errand falls ill, the others still owe the result, provided that there was time to replicate the
  * errand.
  *
- * There are two exceptions.  A broker that has joined late or has lost its log owes nothing, since
- * only ill brokers may have the users and groups.  And once a clock was set, the brokers disagree
- * on when a delayed message is due.
+ * There are three exceptions.  A broker that has joined late or has lost its log owes nothing,
+ * since only ill brokers may have the users and groups.  Once a clock was set, the brokers disagree
+ * on when a delayed message is due.  And a retention of seconds may remove an errand before its
+ * deadline.
  *
  * Both random runs and scenarios use these clients. */
 #ifndef SIM_WHOLE_CLIENTS_DUTIES_H
