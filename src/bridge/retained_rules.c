@@ -278,7 +278,9 @@ retained_judge_outgoing(struct bridge *b, struct item *item)
         return;
     note_crossing(b, row, e, CROSSED_OUT);
     row->is_refused = false;
-    if (has_bypassed) /* it has crossed, or its copy has, while the disk was full (unstored.h) */
+    /* The message or its copy has crossed while the disk was full (unstored.h).  A resend needs it
+     * again, because it makes no copy of what the backlog holds. */
+    if (has_bypassed && !b->position.is_resend_due)
         item->fate = FATE_SKIP;
 }
 
