@@ -90,7 +90,7 @@ void past_on_heads(struct broker *b, uint32_t link, const struct frame_heads *he
 void past_on_visible(struct broker *b, const struct batch *batch);
 /* Raises the clock if the next batch of this broker needs that. */
 void past_before_seal(struct broker *b);
-/* Does the same for a message that bypasses the disk (unstored.h). */
+/* Does the same for a message that bypasses the disk (unstored.h), and for a resumed session. */
 void past_raise_clock(struct broker *b);
 /* This broker has sealed a batch.  Call it before the batch is pushed. */
 void past_on_sealed(struct broker *b, const struct batch *batch);

@@ -175,6 +175,9 @@ broker_take(struct broker *b, const struct fact *f)
     bool             may_take = (roster_count(&b->roster) > 1 || f->take.has_foreign_sessions) &&
                     broker_may_take(b, b->now);
     near &= ~(1u << ROSTER_SELF);
+    /* The log may be a backup, which does not know the stamps of the later connections. */
+    if (!f->take.is_clean && b->ready.config.has_log)
+        past_raise_clock(b);
     b->answer.stamp = stamp_tick(&b->clock);
     if (f->take.is_here || !may_take) {
         connect_without_take(b, &f->take, may_take);
