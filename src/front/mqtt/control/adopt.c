@@ -235,7 +235,7 @@ load_receipts(struct mqtt_session *s, const struct session_image *image, const s
     struct mark after = taken->session->after;
     if (after.stream == 0 || vector_has(server_visible_vector(s->server), after))
         mqtt_dedup_load_digests(s, image, image->stamp);
-    else if (is_sure)
+    else
         mqtt_dedup_load_missing(s, image);
     s->is_dedup_inherited |= !is_sure;
     if (!s->is_dedup_inherited)
