@@ -2,7 +2,16 @@
  */
 #include "base/utf8.h"
 #include "history/decode/body_fields.h"
+#include "history/server/series_source.h"
 #include "tests/influx_kit.h"
+
+/* The kit answers each read from its own log, so this target needs no server. */
+const struct range_source *
+series_source(bool uses_statistics)
+{
+    (void)uses_statistics;
+    return NULL;
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
