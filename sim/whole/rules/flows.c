@@ -73,10 +73,14 @@ check_hook(struct judge *j, const struct message *m)
     const struct attempt *a = judge_acknowledged(m);
     if (!a || m->is_posted || !losses_was_stored(j, m))
         return;
+    /* The acknowledged attempt may be the QoS 2 repeat of a message that was stored long before. */
+    int64_t stored_at = a->sent_at;
+    EACH_LINKED(stay, s, m->stays)
+        stored_at = earlier_of(stored_at, s->stored_at);
     int64_t removed_at = losses_removed_at(j, m, NULL, ANY_BROKER);
     if (judge_excuses(j, EXCEPTION_removed_by_retention,
                       removed_at != NEVER &&
-                          !timeline_was_calm(j->timeline, a->sent_at, removed_at)))
+                          !timeline_was_calm(j->timeline, stored_at, removed_at)))
         return;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (judge_excuses(j, EXCEPTION_damaged_without_peer,
