@@ -278,8 +278,8 @@ retained_judge_outgoing(struct bridge *b, struct item *item)
         return;
     note_crossing(b, row, e, CROSSED_OUT);
     row->is_refused = false;
-    /* The message or its copy has crossed while the disk was full (unstored.h).  A resend needs it
-     * again, because it makes no copy of what the backlog holds. */
+    /* The message or its copy has crossed while the disk was full (unstored.h).  A resend copies
+     * no topic that is in the backlog, so the message then has to cross again. */
     if (has_bypassed && !b->position.is_resend_due)
         item->fate = FATE_SKIP;
 }

@@ -85,7 +85,7 @@ struct layer {
     const struct layer_deletions *deletions;
 };
 
-/* What a program has besides the broker. */
+/* A program adds these parts to the bare broker. */
 struct broker_parts {
     const struct layer *const *layers;        /* ends with NULL */
     const struct engine       *second_engine; /* or NULL */

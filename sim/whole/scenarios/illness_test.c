@@ -124,8 +124,8 @@ ILLNESS_SCENARIOS(has_a_full_disk, FULL)
 ILLNESS_SCENARIOS(has_a_read_only_disk, READ_ONLY)
 ILLNESS_SCENARIOS(has_a_hanging_disk, HANGING)
 
-/* A broker that is merely slow keeps its clients.  It also keeps its office, until a checkpoint
- * leaves it behind after about a minute.  An errand then needs
+/* A broker that is merely slow keeps its clients.  A slow coordinator stays the coordinator
+ * for about a minute, until a checkpoint makes its log lag.  At a slow broker, an errand needs
  * several commits in a row, and a checkpoint may come between them, so the bound is ten syncs. */
 static void
 expect_slow_syncs_to_be_tolerated(uint32_t slow)

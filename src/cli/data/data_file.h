@@ -36,7 +36,8 @@ struct layer_backups {
     /* Does the work of data_file_check_statistics(). */
     enum err (*check)(struct data_file *d, const char *path, bool is_backup,
                       void (*fault)(void *d, const char *line), struct buf *problem);
-    uint64_t (*reading_bytes)(const char *statistics); /* what `omits_readings` saves */
+    /* Returns the size of the readings, which a backup with `omits_readings` leaves out. */
+    uint64_t (*reading_bytes)(const char *statistics);
     /* Adds the statistics to a copy of the log, and sets from->has_lost_rows. */
     enum err (*pack)(struct data_file *from, const char *statistics, const struct new_file *to,
                      bool accept_damage, struct buf *problem);

@@ -82,14 +82,14 @@ struct readiness {
      * need not be so while it is: a broker with a full disk is READY if no other one is better. */
     bool accepts_publishes;
     bool disk_hangs;
-    /* The broker is ill, and another one is able.  So it leaves its jobs, its part of shared
-     * subscriptions and the wills that it cannot store to that broker. */
+    /* This broker is ill, and a healthy peer takes over.  The peer gets this broker's jobs, its
+     * part of shared subscriptions, and the wills that cannot be stored here. */
     bool is_relieved;
     /* This broker or the coordinator is behind, so this broker's workers get their jobs late. */
     bool are_jobs_late;
 };
 
-/* What keeps a running broker from doing its part of the cluster's work. */
+/* An illness keeps a running broker from doing its part of the cluster's work. */
 enum illness {
     ILLNESS_NONE,
     ILLNESS_NO_STORE, /* its disk is full, fails or hangs */
