@@ -1,6 +1,8 @@
 """The broker's page in Debian's Chromium, driven by playwright-core."""
 import atexit
+import csv
 import functools
+import io
 import json
 import os
 import shutil
@@ -99,3 +101,9 @@ def sign_in(page, name):
     page.fill("#login-secret", f"{name}-secret")
     page("await page.keyboard.press('Enter')")
     page.wait("#sign", "Sign out")
+
+
+def save_table(page, delimiter=","):
+    name, data = download(page, "#chart-csv")
+    assert name.endswith(".csv")
+    return list(csv.reader(io.StringIO(data.decode("utf-8-sig")), delimiter=delimiter))

@@ -702,3 +702,15 @@ class Relay:
 
 def copy_file(source, target):
     shutil.copyfile(source, target)
+
+
+def is_listening(broker):
+    with socket.socket() as s:
+        return s.connect_ex((broker.host, broker.port)) == 0
+
+
+def cluster_key(cluster: Cluster) -> list[str]:
+    path = os.path.join(cluster.folder, "cluster.key")
+    with open(path, "w") as f:
+        f.write("01" * 32 + "\n")
+    return ["--cluster-key", path]

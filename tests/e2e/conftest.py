@@ -9,6 +9,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import cluster as harness  # noqa: E402
 import described  # noqa: E402
+import disk  # noqa: E402
 import isolation  # noqa: E402
 import levels  # noqa: E402
 import nats  # noqa: E402
@@ -124,6 +125,28 @@ def three(cluster):
 def broker(cluster):
     """One broker alone."""
     return cluster.make(1)[0]
+
+
+@pytest.fixture
+def small(cluster, tmp_path):
+    """Makes brokers whose data lies on a tmpfs of so many bytes."""
+    disks = []
+
+    def make(port, size, *args):
+        d = disk.SmallDisk(str(tmp_path / f"disk-{port}"), size)
+        disks.append(d)
+        b = cluster.add(port, args=["--data", os.path.join(d.path, "data"), *args])
+        b.data = os.path.join(d.path, "data")
+        b.db = os.path.join(b.data, "broker.db")
+        b.disk = d
+        return b
+
+    yield make
+    for b in cluster.brokers:
+        if b.process is not None and hasattr(b, "disk"):
+            assert b.stop() == 0
+    for d in disks:
+        d.close()
 
 
 @pytest.hookimpl(hookwrapper=True)

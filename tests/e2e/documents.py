@@ -127,3 +127,11 @@ def links(name):
 def headings(name):
     return [re.sub(r"[^\w -]", "", h).strip().lower().replace(" ", "-")
             for h in re.findall(r"^#+ (.*)", prose(name), re.M)]
+
+
+def questions():
+    """Returns the queries that docs/reference/SQL.md shows."""
+    with open(os.path.join(ROOT, "docs/reference/SQL.md")) as f:
+        block = re.search(r"```sql\n(.*?)```", f.read(), re.S).group(1)
+    lines = [line for line in block.splitlines() if not line.startswith("--")]
+    return [q.strip() for q in "\n".join(lines).split(";") if q.strip()]

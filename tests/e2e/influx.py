@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import math
 import os
 import shutil
 import subprocess
@@ -86,3 +87,12 @@ def influxd(folder: str, shard_duration: str = "1w") -> Iterator[Http]:
                 yield http
         finally:
             process.kill()
+
+
+def is_alike(ours: Any, theirs: Any) -> bool:
+    if isinstance(theirs, dict):
+        return isinstance(ours, dict) and ours.keys() == theirs.keys() and all(key == "error" or is_alike(ours[key], theirs[key]) for key in theirs)
+    if isinstance(theirs, list):
+        return ours == theirs or (isinstance(ours, list) and len(ours) == len(theirs) and all(map(is_alike, ours, theirs)))
+    is_inexact = {type(ours), type(theirs)} in ({float}, {float, int})
+    return math.isclose(ours, theirs, rel_tol=1e-9, abs_tol=1e-7) if is_inexact else ours == theirs

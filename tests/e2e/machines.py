@@ -16,7 +16,7 @@ import pytest
 
 from cluster import BIN, SLOW, clean_env, wait_for
 from documents import blocks, source
-from test_mosquitto import HOME, PROGRAM
+from mosquitto import HOME, PROGRAM
 
 # The root of a user namespace cannot become another user.
 HAS_USERS = open("/proc/self/uid_map").read().split()[2] != "1"

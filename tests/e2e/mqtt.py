@@ -9,6 +9,8 @@ from paho.mqtt.properties import Properties
 
 WAIT = 10
 V311, V5 = paho.MQTTv311, paho.MQTTv5
+HANDSHAKE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",
+             "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
 
 
 def properties(packet, **values):

@@ -28,6 +28,7 @@ MESSAGES_MAX = 1024
 VERSION, CLUSTER, SELF, DUPLICATE, COPY, FORGOTTEN, FULL, MALFORMED = range(1, 9)
 HEADS_FULL, HEADS_CATCHING_UP, HEADS_NO_STORE, HEADS_GAPS = 1, 2, 4, 8
 ZERO = bytes(16)
+CAN_PART, PUSH, GIVEN_UP = 2, 5, 1
 
 
 class Malformed(Exception):
@@ -708,3 +709,10 @@ class Peer:
                 return last["reason"] if last is not None and last.name == "REFUSE" else None
             assert last is None or last.name != "REFUSE", f"{f} behind a REFUSE"
             last = f
+
+
+def parts(batch, size=16 << 10):
+    """A PUSH as its slices."""
+    payload = push(batch)[9:]
+    return [encode("PART", flags=0, kind=PUSH, total=len(payload), at=at,
+                   bytes=payload[at : at + size]) for at in range(0, len(payload), size)]

@@ -15,38 +15,9 @@ import time
 import pytest
 
 import cluster as harness
-from cluster import JsonSocket, wait_for
-from mqtt import V5, V311, Client, properties
-
-SECRET = {name: f"{name}-0123456789abcdef" for name in ("all", "reader", "writer", "monitor", "admin", "nothing")}
-
-
-def digest(secret):
-    return "sha256:" + hashlib.sha256(secret.encode()).hexdigest()
-
-
-def token(broker):
-    """Of who can read the broker's folder.  Without a folder, the first call adds an administrator to the open broker."""
-    if harness.JETSTREAM:
-        broker.http("POST", "/users/local", json.dumps({"add": True, "role": "admin", "hash": digest("local-secret")}))
-        return "local-secret"
-    with open(os.path.join(broker.data, "local-admin")) as f:
-        return f.read().split()[1]
-
-
-def basic(name, secret=None):
-    both = f"{name}:{SECRET[name] if secret is None else secret}"
-    return {"Authorization": "Basic " + base64.b64encode(both.encode()).decode()}
-
-
-def change(broker, name, method="POST", **members):
-    headers = {"Authorization": "Bearer " + token(broker)}
-    return broker.http(method, "/users/" + name, json.dumps(members), headers)
-
-
-def add(broker, name, **members):
-    answer = change(broker, name, add=True, **members)
-    assert answer.status == 200, answer
+from cluster import JsonSocket, is_listening, wait_for
+from mqtt import V311, V5, Client, properties
+from users import SECRET, add, basic, change, digest
 
 
 def add_users(broker):
@@ -707,11 +678,6 @@ def test_changes_on_both_sides_of_a_cut(cluster):
                    and b.http("GET", "/topics/a/x?wait=0", headers=basic("reader", "other")).status == 403
                    and b.http("GET", "/topics/a/x?wait=0", headers=basic("all")).status == 401 for b in (one, two))
     wait_for(agree, 15, "the same users at both")
-
-
-def is_listening(broker):
-    with socket.socket() as s:
-        return s.connect_ex((broker.host, broker.port)) == 0
 
 
 def test_a_new_broker_asks_the_others_first(cluster):

@@ -10,11 +10,25 @@ import time
 
 import pytest
 
-from bridges import CONNACK, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, Call, FarSide, bodies, reports, section, start, wait_bodies, wait_until
+from bridges import (
+    CONNACK,
+    PUBACK,
+    PUBLISH,
+    SUBACK,
+    SUBSCRIBE,
+    Call,
+    FarSide,
+    bodies,
+    reports,
+    section,
+    start,
+    wait_bodies,
+    wait_until,
+)
+from certificates import Authority
 from cluster import wait_for
 from documents import source
 from mqtt import Client, packet, text
-from test_client_certificates import Authority
 
 pytestmark = pytest.mark.loopback_only
 PUBREC, PUBREL, PUBCOMP, DUP = 0x50, 0x62, 0x70, 8

@@ -7,12 +7,26 @@ import ssl
 
 import pytest
 
-from bridges import (CONNACK, PINGREQ, PINGRESP, PUBACK, PUBLISH, UNSUBSCRIBE, FarSide, bodies, configure, reports,
-                     section, start, wait_bodies, wait_until)
+from bridges import (
+    CONNACK,
+    PINGREQ,
+    PINGRESP,
+    PUBACK,
+    PUBLISH,
+    UNSUBSCRIBE,
+    FarSide,
+    bodies,
+    configure,
+    reports,
+    section,
+    start,
+    wait_bodies,
+    wait_until,
+)
+from certificates import Authority
 from cluster import hearsay, wait_for
 from mqtt import Client, packet, text
-from test_access import add, digest
-from test_client_certificates import Authority
+from users import add, digest
 
 pytestmark = pytest.mark.loopback_only
 SECRET = "never-to-be-shown"

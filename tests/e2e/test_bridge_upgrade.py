@@ -4,11 +4,11 @@ import pytest
 
 from bridges import configure, section, wait_until
 from cluster import BIN, free_ports, hearsay, wait_for
+from far_side import make_far_side
+from mixed_cluster import Versioned
+from mosquitto import PROGRAM
 from mqtt import Client
 from releases import build
-from test_bridge_outages import make_far_side
-from test_mosquitto import PROGRAM
-from test_versions import Versioned
 
 pytestmark = [
     pytest.mark.loopback_only,

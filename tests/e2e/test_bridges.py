@@ -9,11 +9,11 @@ import subprocess
 import pytest
 
 from bridges import Call, FarSide, bodies, configure, reports, section, start, wait_bodies, wait_until
+from certificates import Authority
 from cluster import BIN, free_ports, wait_for
+from mosquitto import PROGRAM, Mosquitto
 from mqtt import Client, packet, properties
 from reader import Reader
-from test_client_certificates import Authority
-from test_mosquitto import PROGRAM, Mosquitto
 
 pytestmark = pytest.mark.loopback_only
 needs_mosquitto = pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")

@@ -2,10 +2,10 @@
 import json
 import struct
 
-from cluster import JsonSocket, wait_for
+from cluster import JsonSocket, is_listening, wait_for
 from mqtt import Wire, packet, text
 from raw import Raw, request_bytes
-from test_access import add, basic, change, digest, is_listening
+from users import add, basic, change, digest
 
 BAD_LOGIN = (0x20, b"\0\4")
 

@@ -1,15 +1,8 @@
 """Clearing retained messages, and listing and cancelling delayed ones."""
 import json
 
+from messages import RETAIN, publish_lines
 from rights import HttpClient, add_user, ask, start_closed
-
-RETAIN = {"Hearsay-Retain": "1"}
-
-
-def publish_lines(broker, lines):
-    answer = broker.http("POST", "/topics", "".join(json.dumps(line) + "\n" for line in lines),
-                         {"Content-Type": "application/x-ndjson"})
-    return [json.loads(line)["id"] for line in answer.body.splitlines()]
 
 
 def retained_topics(broker):

@@ -9,9 +9,9 @@ import sqlite3
 import pytest
 
 import mqtt
-from cluster import Broker, Cluster, JsonSocket, free_ports, hearsay, wait_for
+from cluster import Broker, Cluster, JsonSocket, cluster_key, free_ports, hearsay, is_listening, wait_for
 from disk import MiB, SmallDisk, flip_in, runs_as_root, unmount
-from test_access import add, basic, change, digest, is_listening
+from users import add, basic, change, digest
 
 ADA = basic("ada", "ada's secret")
 CONNACK, ACCEPTED, UNAVAILABLE, NOT_AUTHORIZED = 0x20, 0, 3, 5
@@ -30,13 +30,6 @@ def close(broker: Broker) -> None:
 
 def remove_anonymous(broker: Broker) -> int:
     return change(broker, "anonymous", "DELETE").status
-
-
-def cluster_key(cluster: Cluster) -> list[str]:
-    path = os.path.join(cluster.folder, "cluster.key")
-    with open(path, "w") as f:
-        f.write("01" * 32 + "\n")
-    return ["--cluster-key", path]
 
 
 def start_waiting(broker: Broker) -> None:

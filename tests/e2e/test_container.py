@@ -1,6 +1,5 @@
 """A broker with the command, variables and health check of packaging/Dockerfile. No container engine takes part."""
 
-import base64
 import json
 import os
 import re
@@ -11,20 +10,15 @@ import subprocess
 import pytest
 
 from cluster import BIN, ROOT, clean_env, port_is_free, wait_for
+from image import VARIABLES, start
+from users import as_admin
 
 pytestmark = pytest.mark.loopback_only  # the image has fixed ports
 
 with open(os.path.join(ROOT, "packaging/Dockerfile")) as dockerfile:
     IMAGE = dockerfile.read()
-VARIABLES = dict(re.findall(r"^ENV (\w+)=(.*)$", IMAGE, re.M))
-ENTRY = json.loads(re.search(r"^ENTRYPOINT (.*)$", IMAGE, re.M)[1])
 HEALTH = json.loads(re.search(r"^HEALTHCHECK CMD (.*)$", IMAGE, re.M)[1])
 CLOSED = {"HEARSAY_ADMIN_PASSWORD_FILE": "password"}
-
-
-def start(cluster, *args, port=3000, **variables):
-    options = [f"data-{port}" if word == "/data" else word for word in ENTRY[2:]]
-    return cluster.add(port, args=[*options, *args], env={**VARIABLES, **variables}).start()
 
 
 def hearsay(cluster, *args, **variables):
@@ -35,10 +29,6 @@ def hearsay(cluster, *args, **variables):
 def mqtt_takes(*login):
     command = ["mosquitto_pub", "-h", "127.0.0.1", "-q", "1", "-t", "door", "-m", "open", *login]
     return subprocess.run(command, capture_output=True, timeout=30).returncode == 0
-
-
-def as_admin(password):
-    return {"Authorization": "Basic " + base64.b64encode(f"admin:{password}".encode()).decode()}
 
 
 def test_mqtt_clients_need_no_port_and_the_health_check_needs_no_other_program(cluster):

@@ -7,7 +7,7 @@ import pytest
 
 from cluster import BIN, clean_env, hearsay, wait_for
 from disk import Shim
-from test_export import apart, export, fill, messages
+from exports import apart, export, fill, messages
 
 
 def copy(old, new, *args, code=0):

@@ -18,8 +18,8 @@ from browser_page import Page
 from charts import DAY, HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, series, settle
 from clocks import Machine
 from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
+from mixed_cluster import add_old
 from terminal import Terminal
-from test_readings_upgrade import add_old
 
 KEPT = ["--readings", "10y"]
 START = midnight(4)

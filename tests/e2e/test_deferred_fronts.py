@@ -5,22 +5,12 @@ import json
 import pytest
 
 import mqtt
-from cluster import Cluster, Http, JsonSocket, free_ports, hearsay, wait_for
+from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
+from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
 from disk import sqlite
 from raw import Raw, Stream, request_bytes
 
 LINES = {"Content-Type": "application/x-ndjson"}
-LONG_INTERVAL = ["--sync-interval", "10m"]
-SAVED_COMMITS = 30
-
-
-def use_up_commits(broker):
-    """From now on, a deferred message stays in memory until somebody asks for it."""
-    with Http(broker.port) as http:
-        for _ in range(SAVED_COMMITS + 5):
-            assert http("POST", "/topics/warm?acks=0", b"x").status == 201
-            assert http("GET", "/latest/warm").status == 200
-    return broker
 
 
 @pytest.fixture(scope="module")
@@ -39,16 +29,6 @@ def busy(lone_brokers):
     broker = lone_brokers.pop(0)
     wait_for(broker.coordinator)  # the election causes a commit
     return use_up_commits(broker)
-
-
-def on_disk(broker):
-    return broker.sqlite("SELECT body FROM log WHERE topic = 't' ORDER BY lsn")
-
-
-def defer(broker, body, headers=None):
-    receipt = broker.publish("t", body, "?acks=0", headers)
-    assert receipt["copies"] == 0 and body not in on_disk(broker)
-    return receipt
 
 
 def bodies(messages):

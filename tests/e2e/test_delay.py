@@ -5,7 +5,8 @@ import time
 import pytest
 
 import cluster as harness
-from test_access import SECRET, add, basic, change, digest, token
+from messages import bodies
+from users import SECRET, add, basic, change, digest, token
 
 
 def later(broker, topic, body, **headers):
@@ -23,10 +24,6 @@ def wait_end(brokers, wanted):
     for broker in brokers:
         harness.wait_for(lambda: "end" in bodies(broker, "t/a"), 30, what="the last message")
         assert sorted(bodies(broker, "t/a")) == sorted([*wanted, "end"])
-
-
-def bodies(broker, topic):
-    return [m["body"] for m in broker.read_all(topic.replace("#", "%23"))]
 
 
 def test_a_message_comes_when_it_is_due(broker):

@@ -8,27 +8,16 @@ import sqlite3
 import time
 
 from cluster import free_ports, hearsay, wait_for
+from deletion import MARK, bodies, delete
 from disk import MiB, SmallDisk, runs_as_root
+from messages import RETAIN, publish_lines
+from mixed_cluster import Versioned
 from releases import build
 from terminal import Terminal
-from test_clear import RETAIN, publish_lines
-from test_versions import Versioned
-
-MARK = "marked-4f1c9e7b"
 
 
 def marked_files(broker):
     return [f.name for f in pathlib.Path(broker.db).parent.iterdir() if f.is_file() and MARK.encode() in f.read_bytes()]
-
-
-def bodies(broker):
-    return [m["body"] for m in broker.read_all()]
-
-
-def delete(broker, *options):
-    done = broker.cli("delete", "--yes", "--timeout", "25s", *options)
-    assert done.returncode == 0, done
-    return done.stdout
 
 
 def test_a_marked_text_is_in_no_file_of_any_broker(cluster):

@@ -28,11 +28,11 @@ from charts import (
     status,
 )
 from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
+from deletion import bodies, delete
 from disk import MiB, SmallDisk, runs_as_root
+from mixed_cluster import Versioned
 from releases import build
 from terminal import Terminal
-from test_delete import bodies, delete
-from test_versions import Versioned
 
 
 @pytest.fixture

@@ -10,33 +10,10 @@ import sqlite3
 
 import pytest
 
-import test_groups as groups
-
+import groups
 from cluster import SLOW, Http, JsonSocket, free_ports, hearsay, wait_for
-from disk import MiB, Shim, SmallDisk, runs_as_root
+from disk import MiB, Shim, runs_as_root
 from load import Worker
-
-
-@pytest.fixture
-def small(cluster, tmp_path):
-    """Makes brokers whose data lies on a tmpfs of so many bytes."""
-    disks = []
-
-    def make(port, size, *args):
-        d = SmallDisk(str(tmp_path / f"disk-{port}"), size)
-        disks.append(d)
-        b = cluster.add(port, args=["--data", os.path.join(d.path, "data"), *args])
-        b.data = os.path.join(d.path, "data")
-        b.db = os.path.join(b.data, "broker.db")
-        b.disk = d
-        return b
-
-    yield make
-    for b in cluster.brokers:
-        if b.process is not None and hasattr(b, "disk"):
-            assert b.stop() == 0
-    for d in disks:
-        d.close()
 
 
 def post(broker, body, topic="load", query="", timeout=30):

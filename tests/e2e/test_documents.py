@@ -16,8 +16,8 @@ import npm
 from browser import Browser
 from cluster import BIN, ROOT, clean_env, hearsay, install, wait_for
 from documents import COMMAND, blocks, documents, headings, links, source, steps
+from ntfy import NTFY, start_ntfy
 from reader import Reader
-from test_hook_recipes import NTFY, start_ntfy
 
 # Lines that say themselves what to do, by how they begin.
 CLEAR = (

@@ -6,9 +6,9 @@ import sqlite3
 from contextlib import closing
 
 from cluster import BIN, free_ports, hearsay, wait_for
+from mixed_cluster import group
 from releases import build
-from test_live import ruled
-from test_versions import group
+from retention import ruled
 
 QUICK = ["--sync-interval", "0", "--tail-bytes", "0"]  # a round each second; peers are served from the file
 RETAIN = {"Hearsay-Retain": "1"}

@@ -2,14 +2,15 @@
 import json
 import signal
 
-import mqtt
 import pytest
+
+import mqtt
 from clocks import LOOKS_OFTEN
 from cluster import free_ports, wait_for
+from groups import call, done, make, show, take
+from messages import retained
 from raw import Raw, Stream, request
-from test_groups import call, done, make, show, take
-from test_live import ruled
-from test_retained import retained
+from retention import ruled
 
 SOON = {"Hearsay-Expire": "1s"}
 SSE, LINES = "text/event-stream", "application/x-ndjson"

@@ -7,12 +7,11 @@ from typing import Any
 import pytest
 
 import house
-from browser_page import Page
+from browser_page import Page, save_table
 from charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
 from cluster import Cluster, free_ports, wait_for
-from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
-from test_page_charts import save_table
-from test_readings_upgrade import add_old, import_year
+from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
+from mixed_cluster import add_old, import_year
 
 START = midnight(3)
 

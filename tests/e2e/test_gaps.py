@@ -1,7 +1,7 @@
 """What retention took before it was read is named, exactly once: docs/reference/HTTP.md, Gaps."""
 import json
-import sqlite3
 import socket
+import sqlite3
 import time
 
 import pytest
@@ -9,23 +9,7 @@ import pytest
 import cluster as harness
 from peer import Peer, Stream, message
 from raw import Raw, publish, request, request_bytes
-
-SHORT = ["--retention", "2s"]
-
-
-def place(receipt):
-    stream, seq = receipt["id"].split("-")
-    return stream, int(seq)
-
-
-def floor(broker, stream):
-    rows = broker.sqlite(f"select floor from streams where stream = {int(stream, 16)}")
-    return int(rows[0]) if rows else 0
-
-
-def wait_expired(broker, receipt, timeout=20):
-    stream, seq = place(receipt)
-    harness.wait_for(lambda: floor(broker, stream) >= seq, timeout, f"{receipt['id']} to expire")
+from retention import SHORT, place, wait_expired
 
 
 def get_page(broker, target):

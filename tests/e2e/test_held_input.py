@@ -13,10 +13,10 @@ import pytest
 
 import mqtt
 from bridges import start
+from certificates import make_cert
 from cluster import Broker, Cluster, wait_for
 from raw import Raw, request_bytes
 from rights import MqttClient
-from test_tls import make_cert
 
 Encoder = Callable[[Broker], bytes]
 

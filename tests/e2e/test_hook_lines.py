@@ -11,8 +11,8 @@ import pytest
 import influx
 from cluster import ROOT, Http, port_is_free, wait_for
 from endpoint import Endpoint
-from test_hooks import hook, recipe, reports, start
-from test_line_protocol import write
+from hooks import hook, recipe, reports, start
+from line_protocol import write
 
 pytestmark = pytest.mark.loopback_only
 

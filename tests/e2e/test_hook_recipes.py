@@ -4,21 +4,19 @@ import contextlib
 import json
 import os
 import re
-import subprocess
 import time
 
 import pytest
 
 from bridges import reports
-from cluster import JETSTREAM, ROOT, Http, clean_env, pause, wait_for
+from cluster import JETSTREAM, Http, pause, wait_for
 from endpoint import Endpoint
+from hooks import hook, recipe, send_test, start, write
+from ntfy import NTFY, notifications, start_ntfy
 from rights import MqttClient
-from test_hook_truth import send_test
-from test_hooks import hook, recipe, start, write
 
 pytestmark = pytest.mark.loopback_only
 
-NTFY = os.path.join(ROOT, "build", "ntfy", "bin", "ntfy")
 ALARM = '[alarm "water"]\ntopic = leak/+\nwhen = value(\'wet\')\nmessage = text(\'note\')\n'
 HOSTILE = 'Wet "floor" <!channel> @everyone & ü\\\r\nX-Evil: 1'
 
@@ -40,17 +38,6 @@ def test_a_recipe_posts_what_its_service_documents(cluster, name, path, expected
     [request] = service.wait(1)
     assert (request.method, request.path, request.headers["Content-Type"]) == ("POST", path, "application/json")
     assert expected.items() <= json.loads(request.body).items() and "X-Evil" not in request.headers
-
-
-def notifications():
-    with Http(8080) as http:
-        return [json.loads(line) for line in http("GET", "/house/json?poll=1").body.splitlines()]
-
-
-def start_ntfy(cluster):
-    write(cluster, "server.yml", "listen-http: 127.0.0.1:8080\n")
-    ntfy = subprocess.Popen([NTFY, "serve", "--config", "server.yml"], cwd=cluster.folder, env=clean_env(), stderr=subprocess.DEVNULL)
-    cluster.closers += [ntfy.kill, ntfy.wait]
 
 
 @pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")

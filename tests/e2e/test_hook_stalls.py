@@ -4,10 +4,10 @@ import threading
 
 import pytest
 
+from certificates import make_cert
 from cluster import wait_for
 from endpoint import Endpoint
-from test_hooks import hook, start
-from test_tls import make_cert
+from hooks import hook, start
 
 pytestmark = pytest.mark.loopback_only
 

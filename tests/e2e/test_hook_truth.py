@@ -10,16 +10,12 @@ import pytest
 
 import browser_page
 import npm
-from cluster import hearsay, wait_for
+from cluster import wait_for
 from endpoint import Endpoint
+from hooks import KEYS, NOBODY, SECRETS, hook, reload, reports, send_test, signature, start, write
 from rights import ADMIN_LOGIN, ask, authorization, start_closed
-from test_hooks import KEYS, NOBODY, SECRETS, hook, reload, reports, signature, start, write
 
 pytestmark = pytest.mark.loopback_only
-
-
-def send_test(broker, name, *options):
-    return hearsay("hook", "test", name, "--data", broker.data, *options)
 
 
 def test_a_test_is_shaped_and_signed_like_a_real_request(cluster):

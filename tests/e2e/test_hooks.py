@@ -1,13 +1,10 @@
 """Hooks (docs/reference/HOOKS.md) with real libcurl and real HTTP servers. sim/whole/scenarios/hooks_test.c has the long waits."""
 
-import base64
 import contextlib
-import hmac
 import itertools
 import json
 import pathlib
 import re
-import signal
 import sqlite3
 import subprocess
 import sys
@@ -19,50 +16,13 @@ import pytest
 import browser_page
 import npm
 from browser_page import PHONE, Page
+from certificates import make_cert, sign
 from cluster import ROOT, JsonSocket, clean_env, hearsay, wait_for
 from endpoint import Endpoint, head
+from hooks import KEYS, NOBODY, SECRETS, hook, recipe, reload, reports, signature, start, write
 from house import add_user
-from test_tls import make_cert, sign
 
 pytestmark = pytest.mark.loopback_only
-
-KEYS = [b"first key of 24 bytes...", b"second key of 24 bytes.."]
-SECRETS = ["whsec_" + base64.b64encode(key).decode() for key in KEYS]
-NOBODY = "http://127.0.0.1:8099"
-
-
-def hook(name, url, *options, topic="t/#"):
-    return "\n".join([f'[hook "{name}"]', f"topic = {topic}", f"url = {url}", *options, ""])
-
-
-def write(owner, name, text):
-    pathlib.Path(owner.folder, name).write_text(text, encoding="utf-8")
-
-
-def start(cluster, *sections, brokers=1):
-    write(cluster, "hearsay.conf", "".join(sections))
-    return cluster.make(brokers, args=["--config", "hearsay.conf"])[0]
-
-
-def reload(broker, *sections, says="the options were reloaded"):
-    before = broker.stderr().count(says)
-    write(broker, "hearsay.conf", "".join(sections) or "# A reload refuses an empty file.\n")
-    broker.signal(signal.SIGHUP)
-    wait_for(lambda: broker.stderr().count(says) > before, what=says)
-
-
-def reports(broker):
-    return {one["name"]: one for one in broker.cluster().get("connectors", [])}
-
-
-def signature(key, request):
-    signed = f"{request.headers['webhook-id']}.{request.headers['webhook-timestamp']}.".encode() + request.body
-    return "v1," + base64.b64encode(hmac.digest(key, signed, "sha256")).decode()
-
-
-def recipe(name):
-    """Returns the section as the page shows it."""
-    return re.search(rf'^    \[hook "{name}"\]\n(    .*\n)+', pathlib.Path(ROOT, "docs/reference/HOOKS.md").read_text("utf-8"), re.M)[0]
 
 
 def test_a_request_has_the_message_and_its_signatures(cluster):

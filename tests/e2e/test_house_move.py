@@ -10,10 +10,9 @@ import pytest
 from cluster import wait_for
 from documents import source
 from influx import INFLUXD, need
+from journeys import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, SHARED, install_mosquitto, needs_keepalived, publish
 from lan import Lan
 from machines import Machine, from_guide
-from test_journey import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, install_mosquitto, publish
-from test_shared_address import SHARED, needs_keepalived
 
 pytestmark = [pytest.mark.loopback_only, needs_keepalived]
 GRAFANA = "docs/guides/GRAFANA.md"

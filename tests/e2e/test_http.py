@@ -1,12 +1,12 @@
 """The HTTP face: receipts, cursors, waiting, pipelining.  docs/reference/HTTP.md is the promise."""
 import base64
-import http.client
 import json
 import threading
 
 import pytest
 
 import cluster as harness
+from messages import post_lines
 from raw import Raw, Stream, get_json, publish, request, request_bytes
 
 HOST = b"Host: localhost\r\n"
@@ -368,17 +368,6 @@ def test_a_slow_stream_loses_nothing(broker):
             publish(broker, "slow", f"{i} " + "x" * 50000)
         got = [json.loads(s.answer.readline()) for _ in range(300)]
     assert [int(m["body"].split()[0]) for m in got] == list(range(300))
-
-
-def post_lines(broker, target, body, headers=()):
-    """(status, receipts) of a request of lines."""
-    conn = http.client.HTTPConnection(broker.ip, broker.port, timeout=30)
-    conn.request("POST", target, body=body, headers={"Content-Type": "application/x-ndjson",
-                                                     **dict(headers)})
-    answer = conn.getresponse()
-    text = answer.read()
-    conn.close()
-    return answer.status, [json.loads(x) for x in text.splitlines()]
 
 
 def read_all(broker, topic):

@@ -9,14 +9,14 @@ import time
 import pytest
 
 import browser_page
+import groups
 import mqtt
 import npm
-import test_groups as groups
 from cluster import SLOW, free_ports, hearsay, pause, wait_for
 from disk import MiB, Shim, SmallDisk
 from endpoint import Endpoint
-from test_delay import bodies
-from test_hooks import hook, reload, reports, start, write
+from hooks import hook, reload, reports, start, write
+from messages import bodies
 
 pytestmark = pytest.mark.loopback_only
 

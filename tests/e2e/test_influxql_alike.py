@@ -3,7 +3,6 @@ that docs/reference/INFLUXQL.md does not list.  INFLUX_QUERIES sets the number o
 
 import datetime
 import json
-import math
 import os
 import re
 import time
@@ -16,7 +15,7 @@ import pytest
 
 from charts import ON, import_text, settle
 from cluster import Cluster, Http, pause
-from influx import ask, influxd, lines_of, publish_late, write
+from influx import ask, influxd, is_alike, lines_of, publish_late, write
 from influx_queries import CLIMATES, DAY, HOUR, MINUTE, PLAIN, PLUGS, Queries, make_readings
 
 COUNT = int(os.environ.get("INFLUX_QUERIES", "1500"))
@@ -29,15 +28,6 @@ def find_changes(zone: str, days: range) -> list[int]:
         return datetime.datetime.fromtimestamp(ms / 1000, zoneinfo.ZoneInfo(zone)).utcoffset()
     today = int(time.time() * 1000) // DAY * DAY
     return [ms for ms in (today - day * DAY for day in days) if offset(ms) != offset(ms + DAY)]
-
-
-def is_alike(ours: Any, theirs: Any) -> bool:
-    if isinstance(theirs, dict):
-        return isinstance(ours, dict) and ours.keys() == theirs.keys() and all(key == "error" or is_alike(ours[key], theirs[key]) for key in theirs)
-    if isinstance(theirs, list):
-        return ours == theirs or (isinstance(ours, list) and len(ours) == len(theirs) and all(map(is_alike, ours, theirs)))
-    is_inexact = {type(ours), type(theirs)} in ({float}, {float, int})
-    return math.isclose(ours, theirs, rel_tol=1e-9, abs_tol=1e-7) if is_inexact else ours == theirs
 
 
 def without_listed_differences(text: str, results: Any) -> Any:

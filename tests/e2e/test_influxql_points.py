@@ -14,8 +14,7 @@ import bridges
 import rights
 from charts import ON, import_text, midnight, publish, settle
 from cluster import Broker, Cluster, Http, wait_for
-from influx import ask, influxd, rows, write
-from test_influxql_alike import is_alike
+from influx import ask, influxd, is_alike, rows, write
 
 READINGS = [*ON, "--readings", "10y"]
 START = midnight(400)

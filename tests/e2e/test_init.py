@@ -7,19 +7,13 @@ import types
 import pytest
 
 import npm
-from cluster import BIN, Broker, clean_env, hearsay
+from cluster import BIN, clean_env, hearsay
 from mqtt import V311, Client
 from terminal import Terminal
+from translation import start_broker
 
 pytestmark = pytest.mark.loopback_only
 MQTT = types.SimpleNamespace(ip="127.0.0.1", port=1883)
-
-
-def start_broker(cluster, folder):
-    broker = Broker(folder, 3000)
-    broker.command = lambda: [BIN, "broker", "--config", "hearsay.conf"]
-    cluster.brokers.append(broker)
-    return broker.start()
 
 
 def test_the_printed_commands_work(cluster, tmp_path):

@@ -7,10 +7,10 @@ import pytest
 import yaml
 
 from documents import source
+from image import ENTRY, VARIABLES, start
 from machines import AS_SERVICE, SERVICE_UID, Network, from_guide
 from mosquitto_setups import LOGIN, PASSWORDS
-from test_container import ENTRY, VARIABLES, start
-from test_init_mosquitto import translate
+from translation import translate
 
 pytestmark = pytest.mark.loopback_only
 INSTALL = "docs/operation/INSTALL.md"

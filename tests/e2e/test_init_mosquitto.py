@@ -1,6 +1,5 @@
 """`hearsay init --from-mosquitto`: the translated broker beside Debian's Mosquitto, and files with mistakes."""
 import contextlib
-import glob
 import os
 import re
 import subprocess
@@ -8,14 +7,12 @@ import subprocess
 import pytest
 
 from cluster import hearsay, wait_for
+from mosquitto import PROGRAM
 from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS, client, dynamic, role
 from survey import CERTIFICATES, Caller, Door, Visitor, survey
-from test_init import start_broker
-from test_mosquitto import HOME, PROGRAM
+from translation import run_mosquitto, start_broker, translate, write_files
 
 pytestmark = pytest.mark.loopback_only
-LIBRARIES = {"LD_LIBRARY_PATH": ":".join(glob.glob(f"{HOME}/lib/*"))}
-PLUGINS = [path for usr in (HOME, "/usr") for path in glob.glob(f"{usr}/lib/*/mosquitto_dynamic_security.so")]
 
 
 @pytest.fixture(scope="module")
@@ -46,35 +43,6 @@ def certificates(tmp_path_factory):
     openssl("rehash hashed")
     write_files(folder, {"hashed/unhashed.crt": (folder / "other/ca.crt").read_text()})
     return folder
-
-
-def write_files(folder, files):
-    plugin = (PLUGINS or ["mosquitto_dynamic_security.so"])[0].encode()
-    for name, text in files.items():
-        data = text if isinstance(text, bytes) else text.encode()
-        (folder / name).parent.mkdir(exist_ok=True)
-        (folder / name).write_bytes(data.replace(b"@", bytes(folder)).replace(b"PLUGIN", plugin))
-
-
-def translate(folder, conf, files, *options):
-    write_files(folder, {"mosquitto.conf": conf, "passwd": PASSWORDS, **files})
-    return hearsay("init", "--from-mosquitto", folder / "mosquitto.conf", "--dir", folder / "new", *options)
-
-
-@contextlib.contextmanager
-def run_mosquitto(conf):
-    copy, log = conf.with_suffix(".run"), conf.with_suffix(".err")
-    copy.write_bytes(b"user root\nlog_dest stderr\n" + conf.read_bytes())
-    with open(log, "w") as out:
-        process = subprocess.Popen([PROGRAM, "-c", copy], stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                                   env=LIBRARIES)
-    try:
-        wait_for(lambda: b" running\n" in log.read_bytes() or process.poll() is not None, what="Mosquitto")
-        assert process.poll() is None, log.read_text()
-        yield
-    finally:
-        process.terminate()
-        process.wait(10)
 
 
 def check_differences(old, new, intended):

@@ -18,9 +18,9 @@ from browser_page import Page
 from client import Client
 from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
 from cursors import Cursor, strange
+from jetstream import LINES, by_topic, publish_lines
 
 pytestmark = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
-LINES = {"Content-Type": "application/x-ndjson"}
 
 
 @pytest.fixture(scope="module")
@@ -55,22 +55,8 @@ def quoted(text):
     return urllib.parse.quote(text, safe="")
 
 
-def publish_lines(broker, objects):
-    answer = broker.http("POST", "/topics", "\n".join(map(json.dumps, objects)).encode(), LINES, timeout=120)
-    receipts = [json.loads(line) for line in answer.body.splitlines()]
-    assert len(receipts) == len(objects) and all("id" in r for r in receipts), receipts[:3]
-    return receipts
-
-
 def bodies(messages):
     return [m["body"] for m in messages]
-
-
-def by_topic(pairs):
-    found = {}
-    for topic, body in pairs:
-        found.setdefault(topic, []).append(body)
-    return found
 
 
 def assert_refused(answer, words):

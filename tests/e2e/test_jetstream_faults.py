@@ -2,49 +2,24 @@
 
 The checker of the chaos run judges what publishers were told and what readers were given."""
 import collections
-import http.client
 import json
 import os
 import signal
 import sys
-import threading
 import time
 
 import pytest
 
 import nats
 from cluster import ROOT, JsonSocket, free_ports, pause, wait_for
+from jetstream import RECOVERY_S, Worker
 
 sys.path.append(os.path.join(ROOT, "tests", "chaos"))
 import check  # noqa: E402
 import records  # noqa: E402
 
 pytestmark = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
-STREAMS, TOPICS, RECOVERY_S = 2, 6, 90
-
-
-class Worker(threading.Thread):
-    """Works at one broker until that fails, then at the next."""
-
-    def __init__(self, name, brokers):
-        super().__init__(daemon=True)
-        self.name, self.brokers, self.stops, self.failure = name, collections.deque(brokers), False, None
-
-    def run(self):
-        try:
-            while not self.stops:
-                try:
-                    self.work(self.brokers[0])
-                except (OSError, http.client.HTTPException):
-                    pause(0.05)
-                self.brokers.rotate()
-        except BaseException as e:
-            self.failure = e
-
-    def end(self):
-        self.stops = True
-        self.join(60)
-        assert not self.is_alive() and not self.failure, self.failure
+STREAMS, TOPICS = 2, 6
 
 
 class Publisher(Worker):

@@ -3,48 +3,18 @@ import json
 import random
 import re
 import signal
-import socket
-import threading
 
 import pytest
 
 import nats
 from cluster import JsonSocket, free_ports, wait_for
-from test_delete import MARK, delete
-from test_jetstream import by_topic, publish_lines
-from test_jetstream_setup import broker_of, serve
-from test_live import ruled
-from test_ranges import read_range
+from deletion import MARK, delete
+from jetstream import Meddler, broker_of, by_topic, publish_lines, serve
+from ranges import read_range
+from retention import ruled
 
 pytestmark = [pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING), pytest.mark.loopback_only]
 RETAIN = {"Hearsay-Retain": "1"}
-
-
-class Meddler:
-    """Stands between one broker and its server. `up` and `down` get each operation of the NATS protocol on its way to
-    and from the server, and return the bytes to pass on."""
-
-    def __init__(self, cluster, server, up=bytes, down=bytes):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.options = ["--engine", "jetstream", "--nats", f"127.0.0.1:{self.listener.getsockname()[1]}", "--nats-replicas", "1"]
-        cluster.closers.append(self.listener.close)
-        threading.Thread(target=self.accept, args=(server, up, down), daemon=True).start()
-
-    def accept(self, server, up, down):
-        with self.listener.accept()[0] as near, socket.create_connection(("127.0.0.1", server.port)) as far:
-            threading.Thread(target=self.pump, args=(near, far, up), daemon=True).start()
-            self.pump(far, near, down)
-
-    @staticmethod
-    def pump(source, target, change):
-        target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        try:
-            with source.makefile("rb") as lines:
-                for line in lines:
-                    has_body = re.match(rb"H?(PUB|MSG) ", line)
-                    target.sendall(change(line + (lines.read(int(line.split()[-1]) + 2) if has_body else b"")))
-        except OSError:
-            pass
 
 
 def subscribe(cluster, broker, *args):

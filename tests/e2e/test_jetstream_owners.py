@@ -1,7 +1,7 @@
 """With engine = jetstream, too, another user cannot disconnect an MQTT client by using its id."""
-from test_access import digest
-from test_jetstream_setup import broker_of, needs_nats, serve
-from test_mqtt_owners import NEW, REFUSED, Device, secret, visit
+from jetstream import broker_of, needs_nats, serve
+from owned_sessions import NEW, REFUSED, Device, secret, visit
+from users import digest
 
 
 @needs_nats

@@ -18,35 +18,10 @@ import pytest
 import mqtt
 import nats
 from cluster import BIN, ROOT, JsonSocket, Relay, clean_env, free_ports, hearsay, wait_for
-from test_container import as_admin
+from jetstream import broker_of, needs_nats, serve, wait_not_ready
+from users import as_admin
 
-needs_nats = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 ENGINE = ["--engine", "jetstream", "--nats", "127.0.0.1:1"]  # for --check-config, which connects to nothing
-
-
-def serve(cluster, count=1, start=True, **settings):
-    servers = nats.Servers(cluster.folder, count, **settings)
-    cluster.closers.append(servers.close)
-    return servers.start() if start else servers
-
-
-def broker_of(cluster, *options, ready=True):
-    b = cluster.add(free_ports(1)[0], args=options).start(ready=False)
-    if ready:
-        b.wait_ready(60)
-    return b
-
-
-def wait_not_ready(broker, words):
-    def says_so():
-        broker.is_ready()
-        try:
-            answer = broker.http("GET", "/readyz")
-        except OSError:
-            return False
-        return answer.status == 503 and answer.json()["code"] == "not_ready" and words in answer.json()["detail"]
-    wait_for(says_so, 40, f"{words!r} at /readyz")
-    wait_for(lambda: words in broker.stderr(), 10, f"{words!r} in the log")
 
 
 def check_config(tmp_path, text, *options):

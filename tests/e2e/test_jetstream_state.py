@@ -14,13 +14,10 @@ import pytest
 
 import nats
 from cluster import pause, wait_for
+from jetstream import RECOVERY_S, Meddler, Worker, broker_of, needs_nats, publish_lines, serve, wait_not_ready
 from mqtt import Wire, packet, subscribe, text
-from test_access import basic, digest
-from test_jetstream import publish_lines
-from test_jetstream_faults import RECOVERY_S, Worker
-from test_jetstream_feed import Meddler
-from test_jetstream_setup import broker_of, needs_nats, serve, wait_not_ready
-from test_mqtt_owners import NEW, PING, RESUMED, Device, visit
+from owned_sessions import NEW, PING, RESUMED, Device, visit
+from users import basic, digest
 
 pytestmark = needs_nats
 CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"

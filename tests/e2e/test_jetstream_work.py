@@ -12,10 +12,10 @@ import bridges
 import nats
 from cluster import free_ports, pause, wait_for
 from endpoint import Endpoint
+from groups import Workers, call, done, make, show, take, wait_group
+from hooks import hook, write
+from jetstream import RECOVERY_S, Worker
 from mqtt import Client, Wire, packet, subscribe, text
-from test_groups import Workers, call, done, make, show, take, wait_group
-from test_hooks import hook, write
-from test_jetstream_faults import RECOVERY_S, Worker
 
 pytestmark = [pytest.mark.loopback_only, pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)]
 SHARE = b"$share/s/t/#"

@@ -11,7 +11,7 @@ import pytest
 from cluster import BIN, Broker, clean_env, hearsay, wait_for
 from mosquitto_setups import LOGIN
 from terminal import Terminal
-from test_init_mosquitto import translate
+from translation import translate
 
 pytestmark = pytest.mark.loopback_only
 BEGIN, END = "-----BEGIN HEARSAY INVITATION-----\n", "-----END HEARSAY INVITATION-----\n"

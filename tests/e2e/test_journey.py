@@ -10,35 +10,15 @@ import pytest
 
 import releases
 from cluster import wait_for
+from journeys import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, PI, SITE, install_mosquitto, publish
 from machines import HAS_USERS, SERVICE_UID, Network, from_guide
-from mosquitto_setups import PASSWORDS
-from test_mosquitto import PROGRAM
+from mosquitto import PROGRAM
 
 pytestmark = [pytest.mark.loopback_only, pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")]
-MOSQUITTO, FAILOVER, SITE, PI = (f"docs/guides/{name}.md" for name in ("MOSQUITTO", "FAILOVER", "SITE-AND-HUB", "RASPBERRY-PI"))
 CLUSTER, INSTALL = "docs/operation/CLUSTER.md", "docs/operation/INSTALL.md"
 DATA = "--data /var/lib/hearsay/data"
 DEVICE = f"exec /usr/bin/python3 {os.path.dirname(os.path.abspath(__file__))}/journey_device.py"
 COUNTER = "sensors/counter"
-# Debian's file, and the usual additions. All machines share one network here, so the listener names its machine.
-MOSQUITTO_FILES = {
-    "mosquitto.conf": "user root\npersistence true\npersistence_location /var/lib/mosquitto/\nlog_dest stderr\n"
-                      "include_dir /etc/mosquitto/conf.d\n",
-    "conf.d/home.conf": "listener 1883 192.168.1.11\nallow_anonymous false\npassword_file /etc/mosquitto/passwd\n"
-                        "acl_file /etc/mosquitto/acl\n",
-    "passwd": PASSWORDS,
-    "acl": "user alice\ntopic write sensors/#\ntopic write home/#\n\nuser bob\ntopic read #\n",
-}
-
-
-def install_mosquitto(machine, files=MOSQUITTO_FILES):
-    for name, text in files.items():
-        machine.write(f"etc/mosquitto/{name}", text, 0o600)
-    machine.run("systemctl start mosquitto")
-
-
-def publish(topic, body, more="", host="mqtt.lan"):
-    return f"mosquitto_pub -h {host} -u alice -P alice-pw -q 1 -t {topic} -m {body} {more}"
 
 
 class Journey:

@@ -5,12 +5,13 @@ import socket
 import struct
 import time
 
-import cluster as harness
 import pytest
+
+import cluster as harness
 from disk import Shim
+from groups import call
 from load import Worker as Thread
 from raw import Raw
-from test_groups import call
 
 
 class Worker(Raw):

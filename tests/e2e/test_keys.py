@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import free_ports, wait_for
 from peer import Peer
 from raw import Raw, request_bytes
-from test_live import ruled
+from retention import ruled
 
 LINES = {"Content-Type": "application/x-ndjson"}
 

@@ -15,14 +15,12 @@ import pytest
 
 import mqtt
 import peer
-import test_disk
 from cluster import BIN, SLOW, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
 from disk import runs_as_root
+from mixed_cluster import group
+from peer import parts
 from releases import build
-from test_slow_links import parts
-from test_versions import group
 
-small = test_disk.small  # the fixture
 LARGE = 2 | 32  # capabilities: it takes PART, and bodies of more than 1 MiB
 MiB = 1 << 20
 MOST = 16 * MiB

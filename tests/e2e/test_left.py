@@ -6,10 +6,12 @@ import socket
 import time
 
 import pytest
+
+from certificates import make_cert
 from cluster import wait_for
+from groups import make
 from raw import Raw, publish
-from test_groups import make
-from test_tls import connect, make_cert, read_until
+from tls import connect, read_until
 
 CONNS = 20
 

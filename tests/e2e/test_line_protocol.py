@@ -6,38 +6,20 @@ import gzip
 import random
 import sqlite3
 import time
-import urllib.parse
 
 import pytest
 
 import charts
 from cluster import JETSTREAM, wait_for
 from disk import SmallDisk, runs_as_root
+from line_protocol import OLD, select, start, write
 from rights import add_user, ask, authorization, start_closed
 
 GZIP = {"Content-Encoding": "gzip"}
-OLD = (int(time.time()) // 86400 - 400) * 86400
-
-
-def start(cluster, *options, count=1):
-    return cluster.make(count, args=["--readings", "10y", *options])[0]
-
-
-def write(broker, lines, query="db=home&precision=s", headers=None, status=204):
-    answer = broker.http("POST", "/write?" + query, lines.encode() if isinstance(lines, str) else lines, headers)
-    assert answer.status == status, answer
-    return answer.json()["error"] if answer.body else ""
 
 
 def messages(broker):
     return [(m["topic"], m["body"], int(m["meta"]["time-ns"])) for m in broker.read_all("$influx/%23")]
-
-
-def select(broker, text):
-    answer = broker.http("GET", "/query?db=home&epoch=s&q=" + urllib.parse.quote(text))
-    [result] = answer.json()["results"]
-    assert "error" not in result, result
-    return [row for series in result.get("series", []) for row in series["values"]]
 
 
 def test_each_line_becomes_a_message(cluster):

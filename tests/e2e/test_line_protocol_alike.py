@@ -9,9 +9,9 @@ import pytest
 import influx
 import npm
 from cluster import ROOT, Http, clean_env
+from influx import is_alike
+from line_protocol import OLD, start
 from rights import add_user, ask, start_closed
-from test_influxql_alike import is_alike
-from test_line_protocol import OLD, start
 
 LINES = [
     r"plain v=1",

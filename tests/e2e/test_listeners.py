@@ -6,12 +6,12 @@ import ssl
 import struct
 import subprocess
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 import mqtt
-from cluster import curl, hearsay, wait_for
+from cluster import curl, hearsay
+from listeners import at, may_connect, start, wait_for_line
 from raw import Closed
 from rights import HttpClient, JsonClient, MqttClient, add_user
 
@@ -23,18 +23,6 @@ PROXY_V2 = b"\r\n\r\n\0\r\nQUIT\n\x21\x11" + struct.pack("!H8BHH", 12, 192, 0, 2
 PROXIED = '[listener "proxy"]\naddress = 1883\nproxy-protocol = yes\ntrusted-proxies = 127.0.0.0/31\n'
 
 
-def start(cluster, config="", **options):
-    Path(cluster.folder, "hearsay.conf").write_text(config)
-    broker = cluster.add(3000, args=["--config", "hearsay.conf"], **options)
-    broker.ip = broker.host
-    broker.start()
-    return broker
-
-
-def at(port, host="127.0.0.1"):
-    return SimpleNamespace(host=host, ip=host, port=port)
-
-
 def exchange(port, data, source="127.0.0.1"):
     """Returns the beginning of the answer, which is empty if the broker hangs up."""
     with socket.create_connection(("127.0.0.1", port), 5, (source, 0)) as connection:
@@ -43,18 +31,6 @@ def exchange(port, data, source="127.0.0.1"):
             return connection.recv(4096)
         except ConnectionError:
             return b""
-
-
-def wait_for_line(broker, *words):
-    wait_for(lambda: any(all(word in line for word in words) for line in broker.stderr().splitlines()), what=str(words))
-
-
-def may_connect(place, login=None):
-    with MqttClient(place, login, "") as client:
-        try:
-            return bool(client.connect())
-        except Closed:
-            return False
 
 
 def test_a_listener_demands_a_login_that_the_main_port_does_not(cluster):

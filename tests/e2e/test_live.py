@@ -14,21 +14,7 @@ import pytest
 
 from cluster import BIN, JETSTREAM, Http, clean_env, curl, free_ports, wait_for
 from mqtt import Wire, packet, subscribe, text
-
-RULES = """
-[topic "ticks/#"]
-store = no
-
-[topic "ticks/audit"]
-store = yes
-"""
-
-
-def ruled(cluster, port, rules=RULES, *args):
-    path = os.path.join(cluster.folder, f"{port}.ini")
-    with open(path, "w") as f:
-        f.write(rules)
-    return cluster.add(port, args=["--config", path, *args])
+from retention import RULES, ruled
 
 
 @pytest.fixture

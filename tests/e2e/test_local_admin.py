@@ -19,7 +19,7 @@ import pytest
 from cluster import BIN, Broker, Cluster, hearsay, wait_for
 from disk import cannot
 from releases import build
-from test_users_cli import refused, run, works
+from user_commands import refused, run, works
 
 PORT = 3000
 ADDRESS = "192.0.2.7"  # given to the loopback device of the namespace

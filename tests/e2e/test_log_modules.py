@@ -6,7 +6,7 @@ import os
 import pytest
 
 from cluster import wait_for
-from test_hooks import hook, write
+from hooks import hook, write
 
 
 def modules_of(broker, start):

@@ -5,8 +5,9 @@ import pathlib
 import pytest
 
 from cluster import BIN, JETSTREAM, free_ports, wait_for
+from imports import KEEP, OLD, import_table, undo_id
+from mixed_cluster import RELEASE_0_4
 from releases import build
-from test_undo import KEEP, OLD, RELEASE_0_4, import_table, undo_id
 
 pytestmark = pytest.mark.skipif(bool(JETSTREAM), reason="the engine jetstream has no members")
 

@@ -1,6 +1,5 @@
 """A real Mosquitto beside the broker: bridges, and moving away from it."""
 import concurrent.futures
-import glob
 import os
 import shutil
 import socket
@@ -9,34 +8,11 @@ import subprocess
 import pytest
 
 import cluster as harness
+from mosquitto import HOME, PROGRAM, Mosquitto
 from mqtt import V311, Client, packet, properties, text
 
-HOME = f"{harness.ROOT}/build/mosquitto/usr"  # where `tools/setup --tests` unpacks it
-PROGRAM = shutil.which("mosquitto", path=f"{HOME}/sbin:{os.environ['PATH']}:/usr/sbin")
 PASSWD = shutil.which("mosquitto_passwd", path=f"{HOME}/bin:{os.environ['PATH']}")
 pytestmark = pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")
-
-
-class Mosquitto:
-    """As a broker is for mqtt.Client."""
-    ip = "127.0.0.1"
-
-    def __init__(self, folder, *lines, port=None):
-        self.port = port or harness.free_ports(1)[0]
-        path = folder / "mosquitto.conf"
-        path.write_text("\n".join(["user root", f"listener {self.port} {self.ip}", *lines]) + "\n")
-        env = {"LD_LIBRARY_PATH": ":".join(glob.glob(f"{HOME}/lib/*"))}
-        with open(folder / "mosquitto.log", "w") as log:
-            self.process = subprocess.Popen([PROGRAM, "-c", path], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=env)
-        harness.wait_for(lambda: not harness.port_is_free(self.port), what="Mosquitto")
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.terminate()
-        self.process.wait(10)
 
 
 def run_import(broker, *args):

@@ -8,8 +8,7 @@ import struct
 import pytest
 
 from cluster import free_ports
-from mqtt import Wire, text
-from test_mqtt_random import packet
+from mqtt import Wire, packet, text
 
 TWINS, KINDS, MESSAGES = 2, 16, 400
 FILTERS = [b"%s/#", b"%s/a", b"%s/+", b"#", b"+/b"]

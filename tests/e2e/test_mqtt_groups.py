@@ -1,18 +1,10 @@
 """MQTT clients as the workers of a group: docs/reference/WORK.md."""
 import cluster as harness
-from mqtt import V311, Client, Wire, packet, text
-from test_access import SECRET, add, change, digest
-from test_groups import make, show
+from groups import make, show, worker
+from mqtt import V311, Client, packet, text
+from users import SECRET, add, change, digest
 
 PUBACK, REFUSED = 0x40, b"\x80"
-
-
-def worker(broker, name, qos=1, **options):
-    w = Wire(broker)
-    w.connect(name, version=5, **options)
-    w.send(packet(0x82, b"\0\1\0" + text(b"$share/g/t/#") + bytes([qos])))
-    assert w.read() == (0x90, b"\0\1\0" + bytes([min(qos, 1)]))
-    return w
 
 
 def take(w):

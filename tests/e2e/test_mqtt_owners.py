@@ -1,30 +1,16 @@
 """An MQTT session belongs to the user who made it (SECURITY.md), at one broker and in a cluster."""
-import struct
-
 import pytest
 
 import cluster as harness
 from cluster import free_ports, wait_for
-from mqtt import Wire, packet, subscribe, text
+from mixed_cluster import Versioned
+from owned_sessions import ANONYMOUS, NEW, REFUSED, RESUMED, Device, as_admin, secret, stored, visit
 from releases import build
-from test_access import add, change, digest, token
-from test_versions import Versioned
-
-PING, PONG = packet(0xC0), (0xD0, b"")
-RESUMED, NEW, REFUSED = (1, 0), (0, 0), (0, 5)
-ANONYMOUS = None
-
-
-def secret(user):
-    return user + "-0123456789abcdef"
+from users import add, change, digest
 
 
 def add_user(broker, name, **rights):
     add(broker, name, hash=digest(secret(name)), **(rights or {"publish": ["#"], "subscribe": ["#"]}))
-
-
-def as_admin(broker):
-    return {"Authorization": "Bearer " + token(broker)}
 
 
 def add_users(brokers):
@@ -36,55 +22,8 @@ def add_users(brokers):
         wait_for(lambda: b.http("GET", "/cluster").status in (401, 403), what="the users")
 
 
-class Device(Wire):
-    """MQTT 3.1.1. `answer` is what CONNACK says: session present, code. The will is "gone", on the topic will/CLIENT."""
-
-    def __init__(self, broker, client, user, clean=False, will=False):
-        super().__init__(broker)
-        flags = 2 * clean | 4 * will | 0xC0 * bool(user)
-        fields = [client, *(["will/" + client, "gone"] if will else []), *([user, secret(user)] if user else [])]
-        self.send(packet(0x10, text(b"MQTT") + bytes([4, flags, 0, 0]) + b"".join(text(f.encode()) for f in fields)))
-        first, body = self.read()
-        assert first == 0x20
-        self.answer = tuple(body)
-
-    def is_served(self):
-        self.send(PING)
-        return self.read() == PONG
-
-    def subscribe(self, topic):
-        self.send(subscribe(topic.encode()))
-        assert self.read() == (0x90, b"\0\1\1")
-
-    def message(self):
-        """The body of the next message, which has QoS 1."""
-        first, body = self.read()
-        assert first >> 4 == 3
-        return body[4 + struct.unpack("!H", body[:2])[0]:].decode()
-
-    def leave(self):
-        """DISCONNECT; the broker has carried it out when it closes the connection."""
-        self.send(packet(0xE0))
-        while self.read():
-            pass
-        self.close()
-
-
-def visit(broker, client, user, clean=False):
-    device = Device(broker, client, user, clean)
-    if device.answer[1] == 0:
-        device.leave()
-    device.close()
-    return device.answer
-
-
 def publish(broker, topic, body):
     broker.publish(topic, body, headers=as_admin(broker))
-
-
-def stored(broker, topic):
-    answer = broker.http("GET", f"/topics/{topic}?cursor=earliest&wait=0", headers=as_admin(broker))
-    return [] if answer.status == 204 else [m["body"] for m in answer.json()["messages"]]
 
 
 def leave_session(broker, client, user):

@@ -6,8 +6,8 @@ import pytest
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
 from cluster import wait_for
-from mqtt import V5, V311, WAIT, Client, Wire, packet, properties, subscribe, text
-from test_retained import RETAIN, retained
+from messages import RETAIN, retained
+from mqtt import V311, V5, WAIT, Client, Wire, packet, properties, subscribe, text
 
 QUIET_S = 0.3
 

@@ -2,10 +2,10 @@
 import pytest
 
 from cluster import BIN, free_ports, wait_for
+from mixed_cluster import Versioned, group
 from mqtt import Client, Wire, packet, subscribe
 from releases import build
-from test_mqtt_teams import SHARE, wait_known
-from test_versions import Versioned, group
+from shares import SHARE, wait_known
 
 OLDER = "6bad1acc"
 

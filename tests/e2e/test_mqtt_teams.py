@@ -1,19 +1,7 @@
 """Shared subscriptions whose members are connected to several brokers."""
 import cluster as harness
 from mqtt import Client, Wire, packet, subscribe
-
-SHARE = "$share/g/t/#"
-
-
-def wait_known(cluster, brokers):
-    """Until all brokers know of the members that so many of them have."""
-    if harness.JETSTREAM:  # no record counts the members there; an inquiry follows the statuses of its broker
-        for b in cluster.brokers:
-            assert b.cli("clients").returncode == 0
-        return
-    ask = "SELECT count(*) FROM records WHERE key LIKE 'mqtt-share/%' AND body LIKE '%\"members\":1%'"
-    harness.wait_for(lambda: all(b.sqlite(ask) == [str(brokers)] for b in cluster.brokers if b.process),
-                     what="the members")
+from shares import SHARE, wait_known
 
 
 def test_each_message_goes_to_one_member_of_the_cluster(three):

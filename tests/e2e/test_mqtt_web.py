@@ -4,11 +4,8 @@ import struct
 import pytest
 
 from cluster import Http
-from mqtt import V5, V311, Client, packet, text
+from mqtt import HANDSHAKE, V311, V5, Client, packet, text
 from raw import Raw
-
-HANDSHAKE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",
-             "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
 
 
 @pytest.mark.parametrize("path, version", [("/", V311), ("/mqtt", V5)])

@@ -2,10 +2,10 @@
 import pytest
 
 from cluster import BIN, free_ports
+from mixed_cluster import Versioned
 from mqtt import packet, text
+from owned_sessions import ANONYMOUS, Device, stored, visit
 from releases import build
-from test_mqtt_owners import ANONYMOUS, Device, stored, visit
-from test_versions import Versioned
 
 CLIENTS = {"clean": True, "persistent": False}
 

@@ -14,10 +14,9 @@ from charts import path_of
 from cluster import BIN, SLOW, clean_env, hearsay, wait_for
 from disk import MiB, SmallDisk, runs_as_root
 from endpoint import Endpoint
-from test_hooks import hook, start
-from test_packaging import allowed_calls, source
-from test_readings_transfer import damage_bytes, import_values
-from test_self_alarms import WATCHED, told
+from hooks import WATCHED, hook, start, told
+from imports import damage_bytes, import_values
+from systemd import allowed_calls, source
 
 pytestmark = pytest.mark.loopback_only
 

@@ -3,8 +3,7 @@
 import pytest
 
 from bridges import reports, section, start
-from cluster import wait_for
-from test_closed import cluster_key
+from cluster import cluster_key, wait_for
 
 pytestmark = pytest.mark.loopback_only
 ELSEWHERE = "192.0.2.1:3000"

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from certificates import make_cert
 from cluster import wait_for
 from endpoint import Endpoint
-from test_access import add
-from test_hooks import hook, reload, reports
-from test_listeners import start, wait_for_line
-from test_tls import make_cert
+from hooks import hook, reload, reports
+from listeners import start, wait_for_line
+from users import add
 
 pytestmark = pytest.mark.loopback_only
 

@@ -12,13 +12,9 @@ import pytest
 import yaml
 
 from cluster import BIN, ROOT, SLOW, clean_env
+from systemd import allowed_calls, source
 
 UNIT = os.path.join(ROOT, "packaging", "hearsay.service")
-
-
-def source(name):
-    with open(os.path.join(ROOT, "packaging", name)) as f:
-        return f.read()
 
 
 # ---- a service -------------------------------------------------------------
@@ -65,23 +61,6 @@ def test_the_service_is_hardened():
     done = subprocess.run(["systemd-analyze", "security", "--offline=yes", "--threshold=20", UNIT],
                           capture_output=True, text=True, timeout=30)
     assert done.returncode == 0, done.stdout + done.stderr
-
-
-def calls_of(name):
-    """The system calls of a set of systemd's, or the one of that name."""
-    if not name.startswith("@"):
-        return {name}
-    said = subprocess.check_output(["systemd-analyze", "syscall-filter", name], text=True)
-    return set().union(*(calls_of(word) for word in re.findall(r"^    ([@\w-]+)$", said, re.M)))
-
-
-def allowed_calls(unit="hearsay.service"):
-    """What systemd makes of the rows of the unit, in their order."""
-    allowed = set()
-    for row in re.findall(r"^SystemCallFilter=(.*)$", source(unit), re.M):
-        calls = set().union(*map(calls_of, row.lstrip("~").split()))
-        allowed = allowed - calls if row.startswith("~") else allowed | calls
-    return allowed
 
 
 @pytest.mark.skipif(SLOW, reason="a sanitizer has system calls of its own")

@@ -11,8 +11,8 @@ import pytest
 import mqtt
 from browser_page import PHONE, Page
 from cluster import ROOT, curl, free_ports, wait_for
+from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
 from house import HOSTILE, TABS
-from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
 
 HTML = {"Accept": "text/html,*/*;q=0.8"}
 

@@ -12,7 +12,7 @@ import npm
 from browser_page import Page, sign_in
 from cluster import free_ports, wait_for
 from house import HOSTILE, add_user, announcement, login, publish_all, publish_lines, save_board
-from test_hook_recipes import NTFY, notifications, start_ntfy
+from ntfy import NTFY, notifications, start_ntfy
 
 ADA = login("ada", "ada-secret")
 NAME = f"Freezer's 100% {HOSTILE}"

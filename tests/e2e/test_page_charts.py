@@ -1,25 +1,17 @@
 """The page's charts (docs/operation/PAGE.md), in a browser."""
 
-import csv
 import datetime
-import io
 import json
 import urllib.parse
 import zoneinfo
 
 import charts
 import house
-from browser_page import Page, download
+from browser_page import Page, save_table
+from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
 from house import HOSTILE, publish_all
-from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
 
 STATISTICS = ["--statistics", "10y"]
-
-
-def save_table(page, delimiter=","):
-    name, data = download(page, "#chart-csv")
-    assert name.endswith(".csv")
-    return list(csv.reader(io.StringIO(data.decode("utf-8-sig")), delimiter=delimiter))
 
 
 def test_the_chart_of_a_topic(cluster, tmp_path):

@@ -12,7 +12,7 @@ import npm
 from browser_page import Page, sign_in
 from cluster import ROOT, wait_for
 from house import add_user, login
-from test_proxies import start_nginx
+from proxies import start_nginx
 
 pytestmark = pytest.mark.loopback_only
 NAME = "raspberrypi.local"  # the browser maps it to 127.0.0.1

@@ -9,7 +9,6 @@ import re
 import shutil
 import socket
 import sqlite3
-import urllib.parse
 import urllib.request
 from datetime import datetime, timezone
 
@@ -17,6 +16,7 @@ import pytest
 
 from clocks import DAY, HOUR, Machine
 from cluster import Cluster, free_ports, wait_for
+from ranges import ask, get, read_range
 
 # Each filter, and the GLOB that selects the same topics.
 FILTERS = {"room/3": "room/3", "room/+": "room/*", "rare": "rare", "meter": "meter", "#": "*", "none": "none"}
@@ -30,26 +30,6 @@ def sql(broker, query, *values):
 
 def iso(ms):
     return datetime.fromtimestamp(ms // 1000, timezone.utc).strftime("%Y-%m-%dT%H:%M:%S") + f".{ms % 1000:03}Z"
-
-
-def ask(broker, path, headers=None, **query):
-    given = urllib.parse.urlencode({k: v for k, v in query.items() if v is not None}, quote_via=urllib.parse.quote)
-    return broker.http("GET", f"{urllib.parse.quote(path)}?{given}", headers=headers)
-
-
-def get(broker, path, **query):
-    answer = ask(broker, path, **query)
-    assert answer.status == 200, answer
-    return answer.json()
-
-
-def read_range(brokers, topic_filter, **query):
-    """Returns the messages of all pages, which it reads from the brokers in turn."""
-    pages = [get(brokers[0], "/topics/" + topic_filter, **query)]
-    while "next" in pages[-1]:
-        pages.append(get(brokers[len(pages) % len(brokers)], "/topics/" + topic_filter, page=pages[-1]["next"], **query))
-        assert 0 < len(pages[-1]["messages"]) <= query.get("limit", 1000)
-    return [m for page in pages for m in page["messages"]]
 
 
 def bodies(broker, topic_filter, **query):

@@ -6,7 +6,7 @@ import shutil
 from charts import path_of, points, query, settle
 from clocks import Machine
 from cluster import Broker, Cluster, wait_for
-from test_readings_safety import ON, VALUES, make_without_log, opened, values
+from readings import ON, VALUES, make_without_log, opened, values
 
 
 def exported(broker: Broker) -> str:

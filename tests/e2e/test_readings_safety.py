@@ -3,47 +3,24 @@
 import contextlib
 import pathlib
 import shutil
-import sqlite3
 import struct
 import time
-from collections.abc import Iterator
 
 import pytest
 
 import bridges
 from browser_page import Page
-from charts import DAY, midnight, path_of, points, publish, query, settle, status
+from charts import DAY, path_of, points, query, settle, status
 from clocks import Machine
 from cluster import Broker, Cluster, hearsay, wait_for
 from mqtt import V311, Client
+from readings import BRIEF, ON, VALUES, make_without_log, opened, publish_values, stored, values
 
-ON = ["--readings", "10y"]
-BRIEF = [*ON, "--retention", "1s"]
 QUICK = ["readings = 10y", "sync-interval = 0"]
-START = midnight(2)
-VALUES = list(range(20))
-
-
-def publish_values(broker: Broker, topic: str = "t") -> None:
-    publish(broker, [(topic, str(value), START + value) for value in VALUES])
-
-
-def values(broker: Broker, topic: str = "t") -> list[float]:
-    return points(broker, topic, f"since={START * 1000}&until={(START + 300) * 1000}&step=1s", "last")
 
 
 def total(broker: Broker) -> int:
     return int(sum(points(broker, "t", "since=11y&step=1y", "count")))
-
-
-def stored(broker: Broker, topic: str = "t") -> int:
-    return len(query(broker.db, f"SELECT 1 FROM log WHERE topic = '{topic}' AND length(body) > 0"))
-
-
-@contextlib.contextmanager
-def opened(broker: Broker) -> Iterator[sqlite3.Connection]:
-    with contextlib.closing(sqlite3.connect(path_of(broker), isolation_level=None)) as db:
-        yield db
 
 
 @pytest.mark.parametrize(
@@ -119,16 +96,6 @@ def test_paused_statistics_do_not_hold_the_log(cluster: Cluster) -> None:
         publish_values(broker)
         wait_for(lambda: stored(broker) == 0, 20, "retention")
         assert status(broker)["state"] == "paused"
-
-
-def make_without_log(cluster: Cluster, count: int) -> list[Broker]:
-    """Returns brokers that have the topics t and u only in their statistics."""
-    brokers: list[Broker] = cluster.make(count, args=BRIEF)
-    publish_values(brokers[0], "u")
-    publish_values(brokers[0])
-    cluster.wait_equal()
-    wait_for(lambda: all(stored(b) == 0 and values(b) == VALUES for b in brokers), 30, "retention")
-    return brokers
 
 
 def test_each_disk_can_be_replaced_when_the_other_broker_is_ready(cluster: Cluster) -> None:

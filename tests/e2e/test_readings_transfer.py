@@ -1,12 +1,10 @@
 """Single readings in imports, exports and backups: docs/reference/STATISTICS.md and docs/operation/BACKUP.md."""
 
 import base64
-import contextlib
 import csv
 import json
 import pathlib
 import random
-import sqlite3
 import struct
 import subprocess
 import urllib.parse
@@ -14,12 +12,12 @@ import urllib.parse
 import pytest
 
 import influx
-from charts import DAY, HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, rows, settle
+from charts import HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, rows, settle
 from cluster import clean_env, free_ports, hearsay, wait_for
+from imports import START, damage_bytes, import_values
 from releases import build
 
 KEEP = [*ON, "--readings", "10y"]
-START = midnight(100)
 TITLES = "time,topic,field,value,stored_as\n"
 ODD = [" a b ", "=1+1", "'=x;'@y;-z", 'q"u,o=t"', "end\\", "%41%", "é\u202e", "value", "time", "a.b", "a_b", "v_str"]
 CONTROLS = ["\x1b[2J\x9b", "two\r\nlines\t", "\0", "#", ""]
@@ -46,11 +44,6 @@ def table(broker, *args):
 
 def values(broker, *args):
     return [row["value"] for row in table(broker, *args)]
-
-
-def import_values(broker, topic, numbers, step=DAY):
-    text = "time,value\n" + "".join(f"{iso(START + i * step)},{n}\n" for i, n in enumerate(numbers))
-    return import_text(broker, text, "--topic", topic)
 
 
 def delete(broker, *args):
@@ -233,11 +226,6 @@ def test_a_backup_without_readings_leaves_sums(broker):
     assert "1 rows stay as they were" in import_values(broker, "old", [5, 6], step=1) and rows(broker) == expected
     assert "stay" not in import_values(broker, "old", [5, 6, 7], step=1)
     assert points(broker, "old", "since=1y", "min", "count") == [(5, 3)] and "only sums" not in export(broker).stderr
-
-
-def damage_bytes(path):
-    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
-        db.execute("UPDATE statistics_blocks SET data = substr(data, 2) WHERE length(data) > 9000")
 
 
 def damage_page(path):

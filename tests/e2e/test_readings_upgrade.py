@@ -1,38 +1,19 @@
 """The statistics of version 0.3.0, which has only rows, in an upgrade and in a mixed cluster."""
 
 import os
-import pathlib
 import shutil
-import subprocess
 from typing import Any
 
 import pytest
 
-from charts import DAY, HOUR, ON, listed, midnight, path_of, publish, query, rows, series, settle, status
+from charts import DAY, HOUR, ON, listed, path_of, publish, query, rows, series, settle, status
 from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
 from disk import MiB, SmallDisk, runs_as_root
-from releases import build
-from test_readings_safety import START, VALUES, publish_values, stored, values
-from test_versions import Versioned
+from mixed_cluster import BRIEF, Versioned, add_old, import_year
+from readings import START, VALUES, publish_values, stored, values
 
 NEW = [*ON, "--readings", "10y"]
-BRIEF = ["--retention", "1s"]
 RANGES = [(-400 * DAY, DAY, "1d"), (-40 * DAY, DAY, "1h"), (0, DAY, "5m"), (0, HOUR, "7m"), (0, 300, "1s")]
-
-
-def add_old(cluster: Cluster, port: int) -> Versioned:
-    broker = Versioned(build("8c1487a7"), cluster.folder, port)
-    broker.args = ON
-    cluster.brokers.append(broker)
-    return broker
-
-
-def import_year(broker: Versioned, topic: str) -> None:
-    """Uses the broker's own version of the command."""
-    path = pathlib.Path(broker.folder, "year.csv")
-    path.write_text("time,value\n" + "".join(f"{midnight(day)},{day}\n" for day in range(5, 365)))
-    command = ["import", "--port", str(broker.port), "--history", "--topic", topic, str(path)]
-    subprocess.run([broker.binary, *command], check=True, capture_output=True, timeout=60)
 
 
 def charts(broker: Broker) -> list[Any]:

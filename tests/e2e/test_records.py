@@ -5,13 +5,13 @@ import json
 import pytest
 
 from cluster import BIN, free_ports, wait_for
+from messages import post_lines
+from mixed_cluster import Versioned, group
 from mqtt import Client
 from peer import Peer, Stream, message
 from raw import Raw, request
 from releases import build
-from test_gaps import SHORT
-from test_http import post_lines
-from test_versions import group, Versioned
+from retention import SHORT
 
 TOPIC = "$hearsay/records"
 CAN_RECORDS = 16

@@ -2,33 +2,15 @@
 
 import json
 import subprocess
-import urllib.parse
 
 import pytest
 
 from cluster import BIN, clean_env, free_ports, wait_for
+from messages import RETAIN, retained
+from mixed_cluster import Versioned
 from raw import Raw, request
 from releases import build
-from test_gaps import SHORT, wait_expired
-from test_versions import Versioned
-
-RETAIN = {"Hearsay-Retain": "1"}
-
-
-def retained(broker, topic_filter="#"):
-    """All that is retained, page by page: {topic: body}."""
-    path = "/retained/" + urllib.parse.quote(topic_filter, safe="/")
-    got, query = {}, ""
-    while True:
-        status, _, body = request(broker, "GET", path + query)
-        assert status == 200, body
-        page = json.loads(body)
-        for m in page["messages"]:
-            assert m["retain"] is True and m["topic"] not in got
-            got[m["topic"]] = m["body"]
-        if "next" not in page:
-            return got
-        query = "?from=" + urllib.parse.quote(page["next"], safe="")
+from retention import SHORT, wait_expired
 
 
 def test_each_face_can_retain_and_take_back(broker):

@@ -10,8 +10,8 @@ from clocks import DAY, LOOKS_OFTEN, Machine
 from cluster import BIN, hearsay, wait_for
 from cursors import Cursor
 from endpoint import Endpoint
+from groups import done, make, take
 from mqtt import Client, properties
-from test_groups import done, make, take
 
 pytestmark = pytest.mark.loopback_only
 

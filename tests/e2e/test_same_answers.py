@@ -9,7 +9,7 @@ import re
 
 import cluster as harness
 import releases
-from test_http_rules import ASKED, ROUTES
+from routes import ASKED, ROUTES
 
 SEED, VALUES_FOR_EACH = 1, 9
 VALUES = "0 1 2 61 1001 99999999999999999999 -1 true x 1h 2020-01-02 earliest newest csv rules/a %23 + a+b a%2Bb %31"

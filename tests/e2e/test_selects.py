@@ -1,23 +1,15 @@
 """The questions of docs/reference/SQL.md, asked of a broker under load."""
 
-import os
 import re
 import sqlite3
 import statistics
 import time
 
 from cluster import wait_for
+from documents import questions
 from load import Load
 
-DOC = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "reference", "SQL.md")
 RATE, WINDOW_S = 10_000, 0.7
-
-
-def questions():
-    with open(DOC) as f:
-        block = re.search(r"```sql\n(.*?)```", f.read(), re.S).group(1)
-    lines = [line for line in block.splitlines() if not line.startswith("--")]
-    return [q.strip() for q in "\n".join(lines).split(";") if q.strip()]
 
 
 def ask(db, seconds=0.0):

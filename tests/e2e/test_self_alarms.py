@@ -1,23 +1,16 @@
 """The broker watches itself. sim/whole/scenarios/self_alarms_test.c has the long waits."""
 
-import json
 import os
 
 import pytest
 
+from certificates import make_cert
 from charts import path_of
 from cluster import hearsay, wait_for
 from endpoint import Endpoint
-from test_hooks import hook, reload, start
-from test_tls import make_cert
+from hooks import WATCHED, hook, reload, start, told
 
 pytestmark = pytest.mark.loopback_only
-
-WATCHED = "self-alarms = yes\n"
-
-
-def told(phone, part):
-    return [state for state in map(json.loads, phone.accepted()) if state["topic"].endswith(part)]
 
 
 def test_the_phone_hears_of_a_certificate_and_the_heartbeat_waits_for_a_new_one(cluster):

@@ -19,16 +19,12 @@ import pytest
 from cluster import hearsay, wait_for
 from disk import preload
 from fleet import Fleet
-from lan import KEEPALIVED, Lan
+from journeys import DATA, SHARED, needs_keepalived
+from lan import Lan
 from machines import AS_SERVICE, HAS_USERS, from_guide
 
 pytestmark = pytest.mark.loopback_only
-needs_keepalived = pytest.mark.skipif(
-    not (KEEPALIVED and HAS_USERS),
-    reason="needs keepalived (tools/setup --long), and real root for the user of its checks",
-)
 FAILOVER, CLUSTER = "docs/guides/FAILOVER.md", "docs/operation/CLUSTER.md"
-DATA, SHARED = "--data /var/lib/hearsay/data", "192.168.1.10"
 OURS, THEIRS = "etc/keepalived/hearsay.conf", "etc/keepalived/keepalived.conf"
 DEVICES, MOVE_S, MOVE_FROM_HANGING_DISK_S = 200, 5, 15
 READY, LACKS_HISTORY = 160, 110  # priorities of keepalived

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster import wait_for
-from peer import MALFORMED, NO_TOKEN, Peer, Stream, encode, push
+from peer import CAN_PART, GIVEN_UP, MALFORMED, NO_TOKEN, PUSH, Peer, Stream, encode, parts, push
 
 ADDR = ("127.0.0.1", 9)  # lower than every broker; nobody listens there
 LARGE = "x" * (1 << 20)
@@ -35,15 +35,6 @@ def test_a_peer_that_asks_and_reads_no_answers_is_closed(broker):
 
 
 # ---- frames in slices ----------------------------------------------------------
-
-CAN_PART, PUSH, GIVEN_UP = 2, 5, 1
-
-
-def parts(batch, size=16 << 10):
-    """A PUSH as its slices."""
-    payload = push(batch)[9:]
-    return [encode("PART", flags=0, kind=PUSH, total=len(payload), at=at,
-                   bytes=payload[at : at + size]) for at in range(0, len(payload), size)]
 
 
 def test_control_frames_come_between_the_slices(broker):

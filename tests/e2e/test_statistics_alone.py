@@ -8,9 +8,8 @@ import pytest
 
 from charts import ON, import_text, iso, midnight, points, publish, settle
 from cluster import BIN, Broker, Cluster, free_ports, wait_for
+from mixed_cluster import BRIEF, Versioned, add_old, import_year
 from releases import build
-from test_readings_upgrade import BRIEF, add_old, import_year
-from test_versions import Versioned
 
 READINGS = [*ON, "--readings", "10y", "--accept-empty", "yes"]
 YESTERDAY = midnight(1)

@@ -3,22 +3,17 @@
 import contextlib
 import json
 import os
-import random
 import socket
 import threading
 
 import pytest
 
 import mqtt
-from cluster import SLOW, Http, JsonSocket, free_ports, hearsay, wait_for
-from test_fanout import Json, Sse, Stream
-from test_tls import connect, make_cert
-
-ALWAYS = ["--threads", "3", "--threads-always"]
-
-
-def start(cluster, *args):
-    return cluster.add(free_ports(1)[0], args=list(args)).start()
+from certificates import make_cert
+from cluster import SLOW, Http, JsonSocket, hearsay, wait_for
+from subscribers import Json, Sse, Stream
+from threads import ALWAYS, send_in_pieces, start
+from tls import connect
 
 
 def thread_names(broker):
@@ -28,16 +23,6 @@ def thread_names(broker):
         with contextlib.suppress(OSError), open(f"{tasks}/{task}/comm") as f:
             names.append(f.read().strip())
     return sorted(n for n in names if n.startswith("conn-"))
-
-
-def send_in_pieces(sock, data, seed):
-    """So that reads end in the middle of requests."""
-    r = random.Random(seed)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    while data:
-        n = r.choice((1, 7, 100, 3000, 70000))
-        sock.sendall(data[:n])
-        data = data[n:]
 
 
 def publish_json(broker, topic, bodies):

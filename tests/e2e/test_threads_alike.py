@@ -8,12 +8,14 @@ import socket
 import struct
 import threading
 
-import mqtt
 import pytest
+
+import mqtt
+from certificates import make_cert
 from cluster import Http
-from test_mqtt_web import HANDSHAKE
-from test_threads import ALWAYS, send_in_pieces, start
-from test_tls import connect, make_cert
+from mqtt import HANDSHAKE
+from threads import ALWAYS, send_in_pieces, start
+from tls import connect
 
 NEVER = ["--threads", "0"]
 BODIES = [b"%d" % i + (b"", b'"\n\x01', b"\xff")[i % 3] + b"." * (i * 37 % 400) for i in range(500)]

@@ -9,7 +9,7 @@ import pytest
 
 from charts import HOUR, MINUTE, ON, iso, path_of, points, publish, settle
 from cluster import BIN, Broker, Cluster, free_ports, hearsay
-from test_readings_upgrade import add_old
+from mixed_cluster import add_old
 
 NOW = int(time.time())
 AT, SENT = "time-field = at\n", "time-field = sent\n"

@@ -16,37 +16,12 @@ import pytest
 
 import mqtt
 import peer
+from certificates import make_cert, openssl, sign
 from cluster import BIN, SLOW, clean_env, curl, free_ports, hearsay, wait_for
-from test_access import add
+from tls import connect, context, get, read_until
+from users import add
 
 DAY = 24 * 3600
-
-
-def openssl(*args, **more):
-    return subprocess.run(["openssl", *args], capture_output=True, text=True, timeout=30, **more)
-
-
-def make_cert(folder, name, days=30, key="ec"):
-    """A certificate for localhost that signs itself; (its file, that of its key)."""
-    cert, its_key = f"{folder}/{name}.crt", f"{folder}/{name}.key"
-    kind = {"ec": ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["rsa:2048"]}[key]
-    done = openssl("req", "-x509", "-newkey", *kind, "-nodes", "-keyout", its_key, "-out", cert,
-                   "-days", str(days), "-subj", f"/CN={name}", "-addext",
-                   "subjectAltName=DNS:localhost,IP:127.0.0.1")
-    assert done.returncode == 0, done.stderr
-    return cert, its_key
-
-
-def sign(folder, name, alternative="", days=2):
-    """A client's certificate from the authority that `hearsay tls init` made; days=-1: it has expired."""
-    path = os.path.join(folder, name.replace("/", "_") or "none")
-    extra = ["-addext", "subjectAltName=" + alternative] if alternative else []
-    subprocess.run(["openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
-                    path + ".key", "-out", path + ".csr", "-subj", f"/CN={name}", *extra], check=True, capture_output=True)
-    subprocess.run(["openssl", "x509", "-req", "-in", path + ".csr", "-CA", os.path.join(folder, "ca.crt"), "-CAkey",
-                    os.path.join(folder, "ca.key"), "-copy_extensions", "copy", "-days", str(days), "-out", path + ".crt"],
-                   check=True, capture_output=True)
-    return ["--cert", path + ".crt", "--key", path + ".key"]
 
 
 @pytest.fixture
@@ -55,32 +30,6 @@ def secured(cluster):
     broker = cluster.add(free_ports(1)[0], args=["--tls-cert", cert, "--tls-key", key]).start()
     broker.cert = cert
     return broker
-
-
-def context(broker, **more):
-    c = ssl.create_default_context(cafile=broker.cert)
-    for name, value in more.items():
-        setattr(c, name, value)
-    return c
-
-
-def connect(broker, c=None, **more):
-    plain = socket.create_connection((broker.ip, broker.port), timeout=20)
-    return (c or context(broker)).wrap_socket(plain, server_hostname="localhost", **more)
-
-
-def read_until(conn, text):
-    got = b""
-    while text not in got:
-        part = conn.recv(65536)
-        assert part, got
-        got += part
-    return got
-
-
-def get(conn, path="/version"):
-    conn.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-    return read_until(conn, b"}")
 
 
 def test_every_protocol(secured):

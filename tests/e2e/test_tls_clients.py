@@ -12,10 +12,10 @@ import pytest
 
 import npm
 from browser import Browser
+from certificates import sign
 from cluster import free_ports, hearsay, wait_for
-from test_access import add, digest
-from test_mqtt_clients import Command
-from test_tls import sign
+from foreign_clients import Command
+from users import add, digest
 
 IP = "127.0.0.1"
 

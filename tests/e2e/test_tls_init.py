@@ -7,9 +7,10 @@ import subprocess
 
 import pytest
 
+from certificates import openssl
 from cluster import BIN, clean_env
 from disk import cannot
-from test_tls import get, openssl
+from tls import get
 
 
 def name_of(length, first="a"):

@@ -13,10 +13,10 @@ import pytest
 
 import npm
 from cluster import Http, hearsay, wait_for
+from listeners import may_connect, start, wait_for_line
 from raw import Closed
 from rights import HttpClient, JsonClient, MqttClient, digest
-from test_access import add, change
-from test_listeners import may_connect, start, wait_for_line
+from users import add, change
 
 pytestmark = pytest.mark.loopback_only
 

@@ -1,6 +1,5 @@
 """The undo of an import: docs/reference/STATISTICS.md."""
 
-import re
 import select
 import shutil
 import socket
@@ -9,26 +8,11 @@ import threading
 
 import pytest
 
-from charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, rows, settle
+from charts import DAY, HOUR, ON, import_text, points, publish, rows, settle
 from cluster import BIN, hearsay, wait_for
+from imports import KEEP, OLD, RECENT, import_table, table, undo_id
+from mixed_cluster import RELEASE_0_3, RELEASE_0_4
 from releases import build
-
-KEEP = [*ON, "--readings", "10y"]
-OLD, RECENT = midnight(100), midnight(3)
-RELEASE_0_3, RELEASE_0_4 = "8c1487a7", "08899128"
-
-
-def table(times, value, title="power"):
-    return f"time,{title}\n" + "".join(f"{iso(at)},{value}\n" for at in times)
-
-
-def import_table(broker, times, value, title="power"):
-    return import_text(broker, table(times, value, title), "--topic", "meter")
-
-
-def undo_id(said):
-    [ids] = re.findall(r"to undo it: hearsay delete .*--id (\S+)", said)
-    return ids
 
 
 def undo(broker, said):

@@ -4,11 +4,11 @@ import pytest
 
 from cluster import BIN, free_ports, wait_for
 from endpoint import Endpoint
+from groups import done, make, take
+from hooks import hook, reports, write
+from mixed_cluster import Versioned
 from mqtt import V311, Client
 from releases import build
-from test_groups import done, make, take
-from test_hooks import hook, reports, write
-from test_versions import Versioned
 
 pytestmark = pytest.mark.loopback_only
 

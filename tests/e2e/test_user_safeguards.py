@@ -10,7 +10,7 @@ import nats
 from browser_page import Page
 from cluster import hearsay, wait_for
 from terminal import Terminal
-from test_users_cli import admin, users, works
+from user_commands import admin, users, works
 
 CLIENT_ID_WARNING = "any client id, and read their history"
 

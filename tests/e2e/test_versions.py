@@ -9,13 +9,14 @@ import subprocess
 
 import pytest
 
-from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
 import charts
-from cluster import BIN, Broker, clean_env, free_ports, hearsay, wait_for
+from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
+from cluster import BIN, clean_env, free_ports, hearsay, wait_for
+from groups import done, make, show, take
+from mixed_cluster import Versioned, group
 from mqtt import V311, Client
 from releases import BLOCKS, PROGRAMS, SCHEMAS, STATISTICS, build
-from test_access import basic
-from test_groups import done, make, show, take
+from users import basic
 
 WITHOUT_USERS = ["c33cfb6", "6f0c75f"]
 WITHOUT_RANGES = [*WITHOUT_USERS, "6bad1acc"]
@@ -25,27 +26,6 @@ WITHOUT_RANGES = [*WITHOUT_USERS, "6bad1acc"]
 def earlier(request):
     """Each earlier program in turn."""
     return build(request.param)
-
-
-class Versioned(Broker):
-    """A broker of some binary, that finds others by --join alone."""
-
-    def __init__(self, binary, folder, port, join=None):
-        super().__init__(folder, port, args=["--join", f"127.0.0.1:{join}"] if join else [])
-        self.binary = binary
-
-    def command(self):
-        return [self.binary, *super().command()[1:]]
-
-
-def group(cluster, *binaries):
-    """A broker of each binary; those behind the first join it."""
-    ports = free_ports(len(binaries))
-    for binary, port in zip(binaries, ports):
-        join = ports[0] if port != ports[0] else None
-        cluster.brokers.append(Versioned(binary, cluster.folder, port, join).start())
-    cluster.wait_linked()
-    return cluster.brokers
 
 
 def bodies(broker):

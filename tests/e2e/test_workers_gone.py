@@ -4,10 +4,10 @@ import json
 import socket
 import time
 
-import cluster as harness
 import pytest
-from test_groups import done, make, show, take, wait_group
-from test_mqtt_groups import worker as mqtt_worker
+
+import cluster as harness
+from groups import done, make, show, take, wait_group, worker as mqtt_worker
 
 TAKES = {
     "http": b"POST /groups/g/take?wait=%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",

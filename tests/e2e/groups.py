@@ -1,0 +1,75 @@
+"""The calls of work groups, and workers over HTTP and MQTT."""
+
+import threading
+import time
+
+import cluster as harness
+from mqtt import Wire, packet, text
+
+
+def call(broker, path, **wanted):
+    body = "&".join(f"{name}={value}" for name, value in wanted.items())
+    return broker.http("POST", f"/groups/{path}", body or "x=", timeout=70)
+
+
+def make(broker, name="g", topic="t/%23", **options):
+    answer = call(broker, name, topic=topic, **options)
+    assert answer.status == 200, answer
+    return answer.json()
+
+
+def take(broker, name="g", **wanted):
+    answer = call(broker, f"{name}/take", **{"wait": 10, **wanted})
+    assert answer.status in (200, 204), answer
+    return answer.json()["messages"] if answer.status == 200 else []
+
+
+def done(broker, *messages, name="g"):
+    answer = call(broker, f"{name}/done", id=",".join(m["id"] for m in messages))
+    assert answer.status == 200, answer
+    return answer.json()
+
+
+def show(broker, name="g"):
+    return broker.http("GET", f"/groups/{name}").json()
+
+
+def wait_group(*brokers, name="g"):
+    harness.wait_for(lambda: all(b.http("GET", f"/groups/{name}").status == 200 for b in brokers), what="the group")
+
+
+class Workers:
+    """Some at each broker, which finish what they get until `wanted` bodies are done."""
+
+    def __init__(self, brokers, wanted, each=2):
+        self.got, self.wanted, self.lock = [], set(wanted), threading.Lock()
+        self.threads = [threading.Thread(target=self.run, args=(b,)) for b in brokers * each]
+        for thread in self.threads:
+            thread.start()
+
+    def run(self, broker):
+        end = time.monotonic() + 40
+        while self.wanted and time.monotonic() < end:
+            try:
+                messages = take(broker, limit=5, wait=1)
+                if messages:
+                    done(broker, *messages)
+            except OSError:
+                return
+            with self.lock:
+                for m in messages:
+                    self.got.append(m["body"])
+                    self.wanted.discard(m["body"])
+
+    def join(self):
+        for thread in self.threads:
+            thread.join()
+        assert not self.wanted, sorted(self.wanted)[:9]
+
+
+def worker(broker, name, qos=1, **options):
+    w = Wire(broker)
+    w.connect(name, version=5, **options)
+    w.send(packet(0x82, b"\0\1\0" + text(b"$share/g/t/#") + bytes([qos])))
+    assert w.read() == (0x90, b"\0\1\0" + bytes([min(qos, 1)]))
+    return w

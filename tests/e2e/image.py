@@ -1,0 +1,12 @@
+"""Starts a broker with the command and the variables of packaging/Dockerfile."""
+
+import json
+import re
+
+VARIABLES = dict(re.findall(r"^ENV (\w+)=(.*)$", IMAGE, re.M))
+ENTRY = json.loads(re.search(r"^ENTRYPOINT (.*)$", IMAGE, re.M)[1])
+
+
+def start(cluster, *args, port=3000, **variables):
+    options = [f"data-{port}" if word == "/data" else word for word in ENTRY[2:]]
+    return cluster.add(port, args=[*options, *args], env={**VARIABLES, **variables}).start()

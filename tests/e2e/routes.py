@@ -1,0 +1,78 @@
+"""The HTTP routes, and a valid request for each."""
+
+import re
+
+import described
+
+LINES = "Content-Type: application/x-ndjson\r\n"
+LINE = '{"topic":"rules/lines","body":"x"}\n'
+ROUTES = [
+    f"{method} {path}" for method, path in re.findall(r'^ROUTE\((\w+), "([^"]+)"', described.route_tables(), re.M)
+]
+# call: (target, headers, body, status)
+ASKED = {
+    "GET /topics/{filter}": ("/topics/rules/a?cursor=earliest&wait=0", "", None, 200),
+    "POST /topics/{topic}": ("/topics/rules/b", "", "x", 201),
+    "GET /topics": ("/topics", "", None, 200),
+    "POST /topics": ("/topics", LINES, LINE, 200),
+    "DELETE /topics/{filter}": ("/topics/none?dry-run=1", "", None, 200),
+    "DELETE /topics": ("/topics?id=00c0ffee00c0ffee-1", "", None, 404),
+    "GET /deletions": ("/deletions", "", None, 200),
+    "GET /series/{filter}": ("/series/rules/a", "", None, 200),
+    "GET /series": ("/series", "", None, 409),
+    "POST /series": ("/series", "", "", 409),
+    "GET /readings": ("/readings", "", None, 409),
+    "POST /readings": ("/readings", "", "", 409),
+    "POST /write": ("/write?db=d", "", "m v=1", 204),
+    "POST /api/v2/write": ("/api/v2/write?bucket=d", "", "m v=1", 204),
+    "GET /query": ("/query?q=SHOW+DATABASES", "", None, 200),
+    "POST /query": ("/query?q=SHOW+DATABASES", "", "", 200),
+    "GET /health": ("/health", "", None, 200),
+    "GET /ping": ("/ping?verbose=true", "", None, 200),
+    "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
+    "GET /latest": ("/latest?topic=rules/a", "", None, 200),
+    "GET /rights": ("/rights", "", None, 200),
+    "GET /retained/{filter}": ("/retained/rules/%23", "", None, 200),
+    "GET /alarms": ("/alarms", "", None, 200),
+    "DELETE /retained/{filter}": ("/retained/none", "", None, 200),
+    "GET /delayed/{filter}": ("/delayed/none", "", None, 200),
+    "DELETE /delayed/{id}": ("/delayed/00c0ffee00c0ffee-1", "", None, 404),
+    "GET /groups": ("/groups", "", None, 200),
+    "GET /groups/{name}": ("/groups/none", "", None, 404),
+    "POST /groups/{name}": ("/groups/none/done", "", "id=1-1", 404),
+    "DELETE /groups/{name}": ("/groups/none", "", None, 404),
+    "DELETE /series/{filter}": ("/series/none?since=1h&until=now&dry-run=1", "", None, 200),
+    "GET /renames": ("/renames", "", None, 200),
+    "POST /renames": ("/renames", "", "", 400),
+    "DELETE /renames": ("/renames?from=none", "", None, 404),
+    "POST /alarms/{name}": ("/alarms/none/mute?for=1h", "", "", 404),
+    "DELETE /alarms/{name}": ("/alarms/none/mute", "", None, 404),
+    "POST /hooks/{name}": ("/hooks/none/test", "", "", 403),
+    "GET /section-kinds": ("/section-kinds", "", None, 200),
+    "GET /sections": ("/sections", "", None, 200),
+    "GET /sections/{kind}/{name}": ("/sections/alarm/none", "", None, 404),
+    "PUT /sections/{kind}/{name}": ("/sections/alarm/none", "", "{}", 401),
+    "DELETE /sections/{kind}/{name}": ("/sections/alarm/none", "", None, 401),
+    "GET /cluster": ("/cluster", "", None, 200),
+    "DELETE /cluster/{member}": ("/cluster/127.0.0.1:1", "", None, 404),
+    "GET /sessions": ("/sessions", "", None, 200),
+    "DELETE /sessions/{id}": ("/sessions/nobody", "", None, 404),
+    "GET /refusals": ("/refusals?search=nobody-at-all", "", None, 200),
+    "GET /sizes": ("/sizes", "", None, 200),
+    "GET /config": ("/config", "", None, 200),
+    "POST /reload": ("/reload", "", "", 200),
+    "POST /reload/shrink-statistics": ("/reload/shrink-statistics", "", "", 200),
+    "GET /users": ("/users", "", None, 200),
+    "GET /users/{name}": ("/users/nobody?publish=a", "", None, 200),
+    "POST /users/{name}": ("/users/nobody", "", "{}", 404),
+    "DELETE /users/{name}": ("/users/nobody", "", None, 404),
+    "GET /healthz": ("/healthz", "", None, 200),
+    "GET /": ("/", "", None, 200),
+    "GET /page/{file}": ("/page/main.js", "", None, 200),
+    "GET /readyz": ("/readyz", "", None, 200),
+    "GET /metrics": ("/metrics", "", None, 200),
+    "GET /openapi.json": ("/openapi.json", "", None, 200),
+    "GET /rates": ("/rates", "", None, 200),
+    "GET /mqtt": ("/mqtt", "", None, 426),
+    "GET /peer": ("/peer", "", None, 426),
+}
