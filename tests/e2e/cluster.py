@@ -27,7 +27,7 @@ EMULATED = os.path.basename(os.path.dirname(BIN)) == "emulated"
 SLOW = "asan" in BIN or "tsan" in BIN or EMULATED
 # With E2E_THREADS=1, connection threads do all that they can, as they would under load.
 THREADS = {"HEARSAY_THREADS": "2", "HEARSAY_THREADS_ALWAYS": "yes"} if os.environ.get("E2E_THREADS") == "1" else {}
-# With E2E_ENGINE=jetstream, the brokers of the fixture `cluster` use that engine; see both_engines.txt.
+# With E2E_ENGINE=jetstream, the brokers of the fixture `cluster` use that engine.
 JETSTREAM = os.environ.get("E2E_ENGINE") == "jetstream"
 SANITIZER = re.compile(
     r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|runtime error:|CHECK failed|Assertion", re.I

@@ -26,8 +26,10 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 4096)), hard))
 def pytest_configure(config):
     config.addinivalue_line("markers", "loopback_only: runs in a network namespace of its own; see isolation.py")
     config.addinivalue_line("markers", "order_across_topics: with engine = jetstream, needs a single stream")
-    for level in levels.LEVELS:
-        config.addinivalue_line("markers", f"{level}: a level of levels.py")
+    config.addinivalue_line("markers", "both_engines: has to pass with E2E_ENGINE=jetstream, too")
+    config.addinivalue_line("markers", "not_emulated(reason): cannot pass under qemu-user")
+    for level, command in levels.COMMANDS.items():
+        config.addinivalue_line("markers", f"{level}: runs in `{command}`")
 
 
 def pytest_report_header(config):
@@ -35,8 +37,7 @@ def pytest_report_header(config):
 
 
 def select(config, items, is_wanted):
-    """Keeps the items whose name, in the form `file.py::test`, is wanted."""
-    left = {i for i in items if not is_wanted(levels.name_of(i))}
+    left = {i for i in items if not is_wanted(i)}
     config.hook.pytest_deselected(items=list(left))
     items[:] = [i for i in items if i not in left]
 
@@ -47,13 +48,13 @@ def shares_a_fixture(item):
 
 @pytest.hookimpl(tryfirst=True)  # `-m` and `--dist loadgroup` read the markers in the same hook
 def pytest_collection_modifyitems(config, items):
-    """With E2E_ENGINE=jetstream, only the tests of both_engines.txt run, unless E2E_UNLISTED is set."""
+    """With E2E_ENGINE=jetstream, only the tests that are marked `both_engines` run, unless E2E_UNMARKED is set."""
+    if harness.JETSTREAM and not os.environ.get("E2E_UNMARKED"):
+        select(config, items, lambda item: item.get_closest_marker("both_engines"))
+    if harness.EMULATED:
+        select(config, items, lambda item: not item.get_closest_marker("not_emulated"))
     if os.geteuid() != 0:
         items[:] = [isolation.in_user_namespace(i) if i.get_closest_marker("loopback_only") else i for i in items]
-    if harness.JETSTREAM and not os.environ.get("E2E_UNLISTED"):
-        select(config, items, lambda name: levels.is_listed(name, "both_engines.txt"))
-    if harness.EMULATED:
-        select(config, items, lambda name: not levels.is_listed(name, "not_emulated.txt"))
     for item in items:
         if harness.JETSTREAM and not nats.IS_INSTALLED:
             item.add_marker(pytest.mark.skip(reason=nats.MISSING))

@@ -17,6 +17,7 @@ import sys
 
 import pytest
 
+import levels
 from disk import cannot, check
 
 CLONE_NEWNET = 0x40000000
@@ -53,4 +54,6 @@ def in_user_namespace(item):
         if "passed" not in done.stdout:
             cannot(done.stdout)
 
-    return pytest.Function.from_parent(item.parent, name=item.name, callobj=run)
+    outer = pytest.Function.from_parent(item.parent, name=item.name, callobj=run)
+    outer.add_marker(levels.level_of(item))
+    return outer

@@ -9,6 +9,8 @@ import os
 import socket
 import struct
 
+import pytest
+
 from cluster import SLOW, pause, wait_for
 from raw import Raw, publish, request_bytes
 
@@ -27,6 +29,7 @@ def test_a_type_longer_than_all_stored_headers(broker):
     assert [m["body"] for m in broker.poll("t")[0]] == ["good"]
 
 
+@pytest.mark.long
 def test_subscriptions_that_do_not_read_hold_little(cluster):
     # Broken if each of thousands of subscriptions kept a message in memory that its client
     # does not take.
@@ -94,6 +97,7 @@ def test_a_listener_that_is_gone_for_good(broker):
     stays.close()
 
 
+@pytest.mark.ci
 def test_lists_of_topics_that_nobody_reads(cluster):
     # Broken if each client that asks for all topics and does not read holds a copy of the list,
     # 600 MiB, or keeps it from others.

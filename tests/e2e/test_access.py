@@ -185,6 +185,7 @@ def test_who_may_publish(broker, way, topic):
     assert {user for user in SECRET if PUBLISH[way](broker, user, topic)} == may
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("way", READ)
 def test_who_may_read(broker, way):
     # Broken if one of the ways to read forgets to ask, or gives more than the right reaches.
@@ -403,6 +404,7 @@ def test_json_says_what_may_not_be_read(broker):
     conn.close()
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("method, path", [("GET", "/topics"), ("POST", "/topics/a/x")])
 def test_a_wrong_login_counts_once(broker, method, path):
     # Broken if a login that waits behind publishes is refused again with each answer, and locks its user out.
@@ -444,6 +446,8 @@ def test_refusals_do_not_fill_the_disk(broker):
     wait_for(lambda: sum(map(int, re.findall(r"(\d+) more refusals", broker.stderr()))) >= 300 - told, what="the sum")
 
 
+@pytest.mark.ci
+@pytest.mark.not_emulated("compares the broker's processor time with that of a native program")
 def test_a_password_is_checked_once_for_all_who_have_it(broker):
     # Broken if devices that share a password time out when they all come back at once.
     add(broker, "fleet", hash=slow_hash("of all", 400000), subscribe=["#"])
@@ -454,6 +458,7 @@ def test_a_password_is_checked_once_for_all_who_have_it(broker):
     assert broker.cpu_seconds() - before < 10 * (time.process_time() - begin) + 0.5
 
 
+@pytest.mark.timed
 def test_passwords_that_were_checked_are_remembered(cluster):
     # Broken if hundreds of devices with their own passwords have them checked again at each request.
     one, count = cluster.make(1)[0], 600
@@ -470,6 +475,7 @@ def test_passwords_that_were_checked_are_remembered(cluster):
     assert cpu_of_round() < 0.07 * first
 
 
+@pytest.mark.timed
 def test_who_was_checked_waits_for_few_others(broker):
     # Broken if the first of many slow passwords is answered only when all are checked.
     made = slow_hash("x", 1).replace("$7$1$", "$7$2000000$")
@@ -525,6 +531,7 @@ def test_a_secret_in_the_place_of_a_name(broker):
     assert secret not in broker.stderr()
 
 
+@pytest.mark.timed
 def test_old_secrets_at_one_address_stop_nobody_else(broker):
     # Broken if a device with an old secret makes those behind the same router wait.
     def ask(headers):
@@ -568,6 +575,7 @@ def may_read(broker, user, topic="a/x"):
     return broker.http("GET", f"/topics/{topic}?wait=0", headers=basic(user)).status in (200, 204)
 
 
+@pytest.mark.timed
 def test_a_change_counts_at_once_everywhere(cluster):
     # Broken if somebody who was removed goes on reading, at any broker.
     brokers = cluster.make(3)

@@ -51,6 +51,7 @@ def five(cluster):
     return brokers
 
 
+@pytest.mark.long
 def test_so_many_and_no_fewer(five, cluster):
     # Broken if a promise of copies were made that nobody kept, or one that is kept were denied.
     a, b, c, d, e = five
@@ -108,6 +109,7 @@ def test_more_than_there_are(broker):
     assert ask(broker, "?acks=16&timeout=0ms") == (202, 1)
 
 
+@pytest.mark.long
 def test_a_member_that_joins_while_somebody_waits(cluster):
     # Broken if who joins did not count, or counted before it has what it is counted for.
     a, b = cluster.make(2)
@@ -168,6 +170,7 @@ def test_links_are_no_members(broker):
     wait_for(lambda: ask(broker, "?acks=2&timeout=0ms") == (202, 1), 10, "links that are gone to count no more")
 
 
+@pytest.mark.long
 def test_who_answered_and_died(three):
     # Broken if a broker that is gone were still one of the copies, while others are waited for.
     a, b, c = three.brokers
@@ -321,6 +324,7 @@ def test_lines_whose_head_is_wrong(broker):
     assert broker.vector() == {}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("headers", [(), (LINES,)])
 def test_who_stops_says_what_is_stored(cluster, headers):
     # Broken if a broker that drains leaves those that wait for copies without a word.

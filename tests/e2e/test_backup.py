@@ -184,6 +184,7 @@ def test_a_slow_line(broker, tmp_path):
     os.close(near)
 
 
+@pytest.mark.long
 def test_a_backup_that_does_not_end(broker, tmp_path):
     # Broken if kill -9, a full disk or damage leaves half a file where a backup is expected, or costs the old one.
     for _ in range(16):

@@ -281,6 +281,7 @@ PEER = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name,data", PEER, ids=[r[0] for r in PEER])
 def test_peer_garbage(broker, name, data):
     """Undecodable bytes on a peer link close that link and change nothing else."""
@@ -301,6 +302,7 @@ def test_origin_of_our_own_is_taken(broker):
     assert status == 200
 
 
+@pytest.mark.long
 def test_ten_thousand_rounds_leave_memory_flat(cluster):
     """A leak on a path that only bad input takes would let a stranger fill the memory."""
     # The sanitizer keeps freed memory for a while: that is not a leak.

@@ -77,6 +77,7 @@ def test_the_newer_retained_message_stays(cluster, peer_program=BIN):
     assert read_retained(old, "door") == read_retained(empty, "door") == ["closed"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("story", [test_a_new_subscriber_gets_no_old_command, test_the_newer_retained_message_stays])
 def test_beside_a_release_that_does_not_tell_its_clocks(cluster, story):
     # Broken if the rule holds only after all brokers have been upgraded.

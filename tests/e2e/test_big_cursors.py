@@ -83,6 +83,7 @@ def read_stream(broker, topic, cursor, accept, count):
         return bodies, last
 
 
+@pytest.mark.ci
 def test_a_cursor_of_5000_streams_goes_round(three, tmp_path):
     # Broken if a face refused or cut a long cursor, or if anything were lost or repeated on
     # the way from one broker and one face to the next.
@@ -139,6 +140,7 @@ def post_lines(broker, *lines):
     return [json.loads(line) for line in out.splitlines()]
 
 
+@pytest.mark.long
 def test_a_line_may_wait_for_a_cursor(three):
     # Broken if a line were published before what it says that it has seen, if others took on
     # what became of its wait, or if its receipt forgot what the client had seen.

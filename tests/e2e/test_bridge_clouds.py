@@ -71,6 +71,7 @@ class Cloud(FarSide):
         return verdict != "hang up"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lacks_qos2, lacks_retain", [(True, False), (False, True), (True, True)])
 def test_a_far_side_that_hangs_up_gets_everything_without_the_feature(cluster, lacks_qos2, lacks_retain):
     # Broken if such messages blocked the bridge or became dead letters, or if the bridge gave up the wrong feature.
@@ -85,6 +86,7 @@ def test_a_far_side_that_hangs_up_gets_everything_without_the_feature(cluster, l
     assert ("write qos = 1" in site.stderr()) >= lacks_qos2 and ("write retain = no" in site.stderr()) >= lacks_retain
 
 
+@pytest.mark.long
 def test_a_far_side_that_ignores_qos_2_gets_qos_1(cluster):
     # Broken if the bridge waited for ever for a SUBACK or PUBREC that AWS IoT Core never sends.
     far = Cloud(cluster, lambda qos, retain: "ignore" if qos == 2 else "accept")
@@ -95,6 +97,7 @@ def test_a_far_side_that_ignores_qos_2_gets_qos_1(cluster):
     assert "write qos = 1" in site.stderr() and "check the network" not in site.stderr()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("acks", ["1", "0"])
 def test_a_backlog_outlasts_a_limit_of_100_messages_a_second(cluster, acks):
     # Broken if the bridge crawled, or lost the messages with QoS 0 that the far side drops in silence.

@@ -91,6 +91,7 @@ def answer(call, reason, texts):
         call.send(packet(PUBACK, call.take(body.encode())[2:] + bytes([reason])))
 
 
+@pytest.mark.long
 def test_no_probe_overtakes_while_a_quota_is_briefly_exceeded(cluster):
     # Broken if a hub that was busy for a few seconds got a later message first.
     site, call = start_with_backlog(cluster, "1", "2")
@@ -99,6 +100,7 @@ def test_no_probe_overtakes_while_a_quota_is_briefly_exceeded(cluster):
     wait_until(site, sent=2, dead=0, backlog=0)
 
 
+@pytest.mark.long
 def test_a_refused_probe_is_offered_again_before_a_later_one(cluster):
     # Broken if 3 overtook 2, which had only met a passing fault.
     site, call = start_with_backlog(cluster, "bad", "2", "3")
@@ -221,6 +223,7 @@ def test_tls_has_the_name_the_protocol_and_the_certificate(cluster, tmp_path):
     wait_until(site, state="up")
 
 
+@pytest.mark.long
 def test_each_fault_gives_one_line_and_holds_up_nothing(cluster, tmp_path):
     # Broken if a fault filled the log, had no clear reason, showed a secret or stopped another bridge.
     ca = Authority(tmp_path / "ca")

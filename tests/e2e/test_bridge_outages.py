@@ -110,6 +110,7 @@ def go_through_outages(site, far, link, folder, check):
         heal(step)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["mosquitto", "hearsay", "nats"])
 def test_both_bridges_leave_the_same_behind(kind, cluster, tmp_path):
     # Broken if a door stayed "closed" after an outage, an empty far side got no states back, or a command was queued.

@@ -11,6 +11,7 @@ from mqtt import Client
 from releases import build
 
 pytestmark = [
+    pytest.mark.ci,
     pytest.mark.loopback_only,
     pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto"),
 ]

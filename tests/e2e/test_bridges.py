@@ -29,6 +29,7 @@ def publish_all(broker, topic, texts):
     assert answer.body.count(b'"id"') == len(texts)
 
 
+@pytest.mark.both_engines
 def test_messages_keep_their_attributes_in_both_directions(cluster):
     # Broken if a bridge changed the QoS, the retain flag or a property, or sent a message back.
     hub = start(cluster)
@@ -76,6 +77,7 @@ def test_a_hub_packs_trails_and_shows_them_whole(cluster):
     assert "damaged" not in hub.stderr()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("scheme, protocol", [("mqtts", "5"), ("ws", "5"), ("wss", "5"), ("wss", "3.1.1")])
 def test_large_messages_cross_each_transport_in_both_directions(cluster, tmp_path, scheme, protocol):
     # Broken if TLS or WebSocket damaged the stream, or both brokers stopped reading while they write.
@@ -95,6 +97,7 @@ def test_large_messages_cross_each_transport_in_both_directions(cluster, tmp_pat
     assert hub.http("GET", "/latest/a").body == site.http("GET", "/latest/b").body == body
 
 
+@pytest.mark.both_engines
 def test_live_topics_cross_while_the_bridge_is_up(cluster):
     # Broken if a topic that is not stored could not be bridged.
     hub = start(cluster)
@@ -104,6 +107,7 @@ def test_live_topics_cross_while_the_bridge_is_up(cluster):
     wait_bodies(hub, "t", ["now"])
 
 
+@pytest.mark.both_engines
 def test_subscribers_see_the_state_below_sys(cluster):
     # Broken if a dashboard could not tell whether the bridge is up.
     hub = start(cluster)
@@ -128,6 +132,7 @@ def test_operators_see_an_outage(cluster):
     assert reports(site)["up"]["oldest_ms"] > 0
 
 
+@pytest.mark.long
 def test_the_log_and_a_metric_count_what_retention_removed(cluster):
     # Broken if messages that the bridge never sent disappeared silently.
     lines = section(start(cluster), "out = t")
@@ -144,6 +149,7 @@ def test_the_log_and_a_metric_count_what_retention_removed(cluster):
     assert f'hearsay_connector_removed_total{{kind="bridge",name="up"}} {count}\n' in site.http("GET", "/metrics").body.decode()
 
 
+@pytest.mark.both_engines
 def test_a_cut_link_loses_and_repeats_nothing(cluster):
     # Broken if the hub stored the five messages twice whose PUBACK the cut swallowed, or never got the other five.
     hub, link = start(cluster), FarSide(cluster)
@@ -166,6 +172,7 @@ def start_three(cluster, *lines):
     return brokers
 
 
+@pytest.mark.long
 def test_two_clusters_lose_nothing_when_brokers_at_both_ends_are_killed(cluster):
     # Broken if the bridge did not move to another broker or address, or the hub stored its repeats.
     hubs = start_three(cluster, "mqtt-acks = majority")
@@ -181,6 +188,7 @@ def test_two_clusters_lose_nothing_when_brokers_at_both_ends_are_killed(cluster)
     wait_bodies(other, "c", ["500", "2000"])
 
 
+@pytest.mark.both_engines
 def test_a_ring_of_three_stores_each_message_once(cluster):
     # Broken if a message went round. The second round follows any repeat of the first.
     ports = free_ports(3)
@@ -191,6 +199,7 @@ def test_a_ring_of_three_stores_each_message_once(cluster):
         wait_for(lambda: all(sorted(bodies(b, "t")) == numbers(0, end) for b in ring))
 
 
+@pytest.mark.long
 @needs_mosquitto
 @pytest.mark.parametrize("protocol", ["5", "3.1.1"])
 def test_a_mosquitto_hub_gets_the_whole_backlog_in_order(cluster, tmp_path, protocol):
@@ -235,6 +244,7 @@ def test_a_mosquitto_at_the_edge_keeps_messages_for_a_killed_broker(cluster, tmp
         wait_until(site, failures=0)
 
 
+@pytest.mark.long
 @needs_mosquitto
 @pytest.mark.parametrize("protocol, reason", [("5", "packet too large"), ("3.1.1", "hangs up")])
 def test_a_message_that_mosquitto_never_takes_becomes_a_dead_letter(cluster, tmp_path, protocol, reason):

@@ -64,6 +64,7 @@ def faces(broker):
     return seen
 
 
+@pytest.mark.timed
 def test_what_nobody_has_comes_late_once(short):
     # Broken if one lost message held up all that came after it, at each of them anew; or if
     # what comes in good order were called late, or what is late not.
@@ -89,6 +90,7 @@ def test_what_nobody_has_comes_late_once(short):
     assert rows == [f"{body}|{2 if late else 0}" for body, late in want]
 
 
+@pytest.mark.timed
 def test_a_waiver_outlives_the_process(short):
     # Broken if a restart waited once more for what was given up before it, or forgot on disk
     # what came late.
@@ -108,6 +110,7 @@ def test_a_waiver_outlives_the_process(short):
     assert faces(short) == dict.fromkeys(faces(short), want)
 
 
+@pytest.mark.ci
 def test_who_has_it_is_waited_for(short):
     # Broken if a message came late while a member said that it has what came before.
     lost, b = Stream(), Stream()
@@ -126,6 +129,7 @@ def test_who_has_it_is_waited_for(short):
     assert not any("late" in m for m in short.read_all())
 
 
+@pytest.mark.timed
 def test_what_lies_behind_a_hole_is_dropped(short):
     # Broken if batches that can never be stored filled the memory for ever, or if they could
     # not come again.
@@ -203,6 +207,7 @@ def pair(cluster):
     return near, cursor, batch
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("face", FACES)
 def test_after_what_is_here(broker, face):
     # Broken if a publish waited for what is here, or said nothing of it.
@@ -212,6 +217,7 @@ def test_after_what_is_here(broker, face):
     assert [a["causal"] for a in answers] == [True] * len(answers)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("face", FACES)
 def test_after_what_is_on_its_way(pair, face):
     # Broken if a publish went ahead of its cause though that came 300 ms later.
@@ -227,6 +233,7 @@ def test_after_what_is_on_its_way(pair, face):
     assert bodies[:2] == ["cause", "effect"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("face", FACES)
 def test_after_what_does_not_come(pair, face):
     # Broken if a publish waited for ever, was refused, or passed for one after its cause.
@@ -243,6 +250,7 @@ def test_after_what_does_not_come(pair, face):
         assert broker.http("GET", path).status in (200, 204)
 
 
+@pytest.mark.timed
 def test_what_does_not_come_is_waited_for_once(pair):
     # Broken if a client that moved from a broker that is gone publishes once a second, on its
     # connection or each time anew; or if what comes after all is not waited for any more.
@@ -271,6 +279,7 @@ def test_what_does_not_come_is_waited_for_once(pair):
     conn.close()
 
 
+@pytest.mark.long
 def test_what_is_sent_together_waits_together(pair):
     # Broken if each of the publishes that stand behind one another waits for a second of its own.
     broker, cursor, batch = pair

@@ -1,6 +1,8 @@
 """Clearing retained messages, and listing and cancelling delayed ones."""
 import json
 
+import pytest
+
 from messages import RETAIN, publish_lines
 from rights import HttpClient, add_user, ask, start_closed
 
@@ -9,6 +11,7 @@ def retained_topics(broker):
     return [m["topic"] for m in broker.http("GET", "/retained/%23").json()["messages"]]
 
 
+@pytest.mark.both_engines
 def test_retained_messages_are_cleared_below_a_filter(broker):
     # Broken if a page is skipped, another topic is cleared, or a mistyped request clears anything.
     topics = [*(f"lamps/{i}" for i in range(600)), "door"]
@@ -23,6 +26,7 @@ def test_retained_messages_are_cleared_below_a_filter(broker):
     assert [m["body"] for m in broker.poll("lamps/7")[0]] == ["x" * 400, ""]
 
 
+@pytest.mark.both_engines
 def test_the_right_to_publish_is_enough(cluster):
     # Broken if a publisher cannot remove its own messages, or learns anything about other topics.
     broker = start_closed(cluster)
@@ -39,6 +43,7 @@ def test_the_right_to_publish_is_enough(cluster):
         assert lamp.call("DELETE", "/delayed/" + own)[0] == 200
 
 
+@pytest.mark.both_engines
 def test_sub_removes_the_retained_messages_that_it_receives(broker):
     # Broken if --remove-retained differs from that of mosquitto_sub.
     for topic in ("a/1", "a/2", "a/3", "b/1", "c"):

@@ -89,6 +89,7 @@ def read_some(broker, file, bytes, how):
     return [int(line.split()[1]) for line in out.decode().split("\n")[:-1]]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGINT])
 def test_a_reader_is_killed_again_and_again(three, tmp_path, how):
     # Broken if a kill loses the place; or if Ctrl-C, or a kill -9, prints more again than is
@@ -363,6 +364,7 @@ def shown(client, pattern):
             if line.strip() and not line.startswith(("subscribed", "hearsay"))]
 
 
+@pytest.mark.long
 def test_progress_of_lines(broker):
     # Broken if nobody sees how far a long run is; or if files fill up with it.
     pattern = r"(\d+) lines acknowledged, (\d+) unanswered, (\d+) lines/s *"

@@ -174,6 +174,7 @@ def test_a_revoked_certificate_is_refused(site, where):
     site.wait_for_line("certificate revoked")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("version", VERSIONS, ids=lambda version: version.name)
 @pytest.mark.parametrize("change", ["certificate revoked", "intermediate revoked", "authority removed"])
 def test_a_reload_takes_a_certificate_back(site, change, version):

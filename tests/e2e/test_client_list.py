@@ -27,6 +27,7 @@ def listed(broker, *words):
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
+@pytest.mark.both_engines
 def test_find_kick_and_end_from_another_broker(pair):
     # Broken if an operator has to know the client's broker, or if an odd client id cannot be named.
     here, there = pair
@@ -81,6 +82,7 @@ def test_wrong_requests(pair):
         assert broker.cli("clients", *words).returncode == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("screen", [{}, PHONE], ids=["wide", "phone"])
 def test_the_page(pair, screen):
     # Broken if the page lacks the clients or refusals of another broker, or its buttons hit another client.

@@ -30,6 +30,7 @@ def flood_with_json(broker):
     socket.close()
 
 
+@pytest.mark.both_engines
 @pytest.mark.parametrize("flood, name", [(flood_with_mqtt, "'loop'"), (flood_with_lines, "without an id"), (flood_with_json, "without an id")])
 def test_a_flood_is_slowed_down_and_loses_nothing(cluster, flood, name):
     broker, began = start(cluster, f"client-rate = {RATE}"), time.monotonic()

@@ -5,6 +5,8 @@ import socket
 import threading
 import time
 
+import pytest
+
 from cluster import Http, JsonSocket, curl, wait_for
 
 
@@ -27,6 +29,7 @@ def test_descriptors_used_up(cluster):
     assert broker.publish("x", "y")["id"]
 
 
+@pytest.mark.long
 def test_a_subscriber_that_does_not_read(cluster):
     # Broken if a slow reader is dropped, loses messages, or holds up the others.  What it has
     # not read is more than the sockets and the memory of the broker keep: the rest is on disk.
@@ -61,6 +64,7 @@ def test_a_client_that_resets(broker):
     subscriber.close()
 
 
+@pytest.mark.long
 def test_idle_costs_nothing(three):
     # Broken if a timer or a poll keeps an idle broker busy.
     before = [b.cpu_seconds() for b in three.brokers]

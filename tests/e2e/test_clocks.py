@@ -57,6 +57,7 @@ def test_a_clock_that_is_behind_at_boot(board, machine):
     assert kept_without(board, "4") == []
 
 
+@pytest.mark.long
 def test_a_clock_that_is_ahead_for_a_moment(board, machine):
     # Broken if a bad NTP server empties the log, or what came meanwhile stays for a year.
     board.start()
@@ -92,6 +93,7 @@ def test_a_log_from_the_future(board, machine):
     assert jumps(board) == [-70, 70]
 
 
+@pytest.mark.long
 def test_time_that_a_broker_was_off(board, machine):
     # Broken if a board that is off at night keeps its log for ever, though its clock is right.
     board.start()

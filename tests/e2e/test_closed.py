@@ -214,6 +214,7 @@ def joining(cluster: Cluster, key: list[str], *others: Broker) -> Broker:
     return cluster.add(free_ports(1)[0], args=key + [w for b in others for w in ("--join", f"127.0.0.1:{b.port}")])
 
 
+@pytest.mark.long
 def test_a_new_broker_waits_for_one_that_is_down(cluster):
     # Broken if a stranger can add an administrator at a new broker, however long its cluster is away.
     first, key = closed_cluster_that_is_down(cluster)

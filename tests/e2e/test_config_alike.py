@@ -73,6 +73,7 @@ def compare(cluster, folder, headers, count):
     return kinds
 
 
+@pytest.mark.ci
 @pytest.mark.loopback_only
 def test_files_keep_their_meaning(cluster, tmp_path):
     # Broken if an upgrade reads another value from a file, or refuses it.
@@ -80,6 +81,7 @@ def test_files_keep_their_meaning(cluster, tmp_path):
     assert kinds == {"broker", "topic", "alarm", "republish", "hook", "bridge"}
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 def test_users_keep_their_rights(cluster, tmp_path):
     # Broken if the same happens to [user] sections, which only the engine jetstream has.
@@ -89,6 +91,7 @@ def test_users_keep_their_rights(cluster, tmp_path):
         assert not cluster.close()
 
 
+@pytest.mark.ci
 def test_a_repeated_option_gets_a_warning(cluster, tmp_path):
     # Broken if a later line replaces an earlier one silently.
     (tmp_path / "c").write_text('[topic "a"]\nkeep = 1\nKEEP = 2\n[topic "b"]\nkeep = 1\n')

@@ -83,6 +83,7 @@ def test_a_password_file_closes_the_broker(cluster, tmp_path):
     assert [broker.http("GET", "/users", headers=as_admin(p)).status for p in ("second", "first secret")] == [200, 401]
 
 
+@pytest.mark.long
 def test_a_closed_broker_links_only_with_a_key(cluster, tmp_path):
     # Broken if a stranger can read the messages of a closed container by starting a broker beside it.
     (tmp_path / "password").write_text("secret\n")

@@ -38,6 +38,7 @@ def test_run_again_and_again(cluster):
     assert "are of one cluster" in copy(old, old, code=2)
 
 
+@pytest.mark.long
 def test_killed_at_any_moment(cluster):
     # Broken if a copy that was interrupted loses a message, or has one twice, or in another order.
     old, new = apart(cluster), apart(cluster)

@@ -284,6 +284,7 @@ def test_bad_corrections_are_refused(cluster: Cluster) -> None:
     assert values(broker, "c") == [1]
 
 
+@pytest.mark.ci
 def test_corrections_wait_for_the_upgrade_and_spare_other_bare_rows(cluster: Cluster) -> None:
     # Broken if 0.3.0 is left with another history, or if a field's removal costs its neighbour an hour.
     ports, start = free_ports(2), midnight(400)
@@ -314,6 +315,7 @@ def test_corrections_wait_for_the_upgrade_and_spare_other_bare_rows(cluster: Clu
         assert points(broker, "b", "field=t&field=h&since=2y&step=1d", "max", "count") == [(22, 1), (3, 3)]
 
 
+@pytest.mark.ci
 def test_a_selection_in_a_chart_is_removed(cluster: Cluster) -> None:
     # Broken if the dialog removes other readings than it has shown, or the chart keeps them.
     [broker] = cluster.make(1, args=KEPT)

@@ -26,6 +26,7 @@ def wait_end(brokers, wanted):
         assert sorted(bodies(broker, "t/a")) == sorted([*wanted, "end"])
 
 
+@pytest.mark.both_engines
 def test_a_message_comes_when_it_is_due(broker):
     # Broken if a message came early, late or twice, was seen before, or was lost by a restart.
     began = time.time()
@@ -45,6 +46,7 @@ def test_a_message_comes_when_it_is_due(broker):
     wait_end([broker], ["now", "first", "soon"])
 
 
+@pytest.mark.long
 def test_what_is_due_survives_the_coordinator(three):
     # Broken if a message was lost with the coordinator, or published by the old and by the new one.
     leader = three.brokers[2]
@@ -93,6 +95,7 @@ def test_wrong_times_are_explained(broker):
     assert bodies(broker, "#") == []
 
 
+@pytest.mark.both_engines
 def test_messages_of_a_removed_user_are_dropped(broker):
     # Broken if a user could publish after being removed, also through a namesake; or if others lost their messages.
     for name in ("all", "writer"):
@@ -111,6 +114,7 @@ def test_messages_of_a_removed_user_are_dropped(broker):
                      what="the end of the records")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [1, 2], ids=["one broker", "two brokers"])
 def test_the_right_to_publish_is_checked_when_a_message_is_due(cluster, count):
     # Broken if a message outlived its sender's right, or if a sender who kept the right lost its message.

@@ -7,6 +7,8 @@ import shlex
 import sqlite3
 import time
 
+import pytest
+
 from cluster import free_ports, hearsay, wait_for
 from deletion import MARK, bodies, delete
 from disk import MiB, SmallDisk, runs_as_root
@@ -53,6 +55,7 @@ def test_a_marked_text_is_in_no_file_of_any_broker(cluster):
         assert verified.returncode == 0, verified
 
 
+@pytest.mark.both_engines
 def test_ids_and_times_narrow_a_deletion(broker):
     # Broken if more is deleted than was named, or if a repeated deletion leaves a record each time.
     ids = [broker.publish("t", str(i))["id"] for i in range(3)]
@@ -83,6 +86,7 @@ def test_the_command_says_how_to_tell_the_subscribers_of_retained_messages(broke
         wait_for(lambda: subscriber.bodies() == [""])
 
 
+@pytest.mark.both_engines
 def test_a_mistake_deletes_nothing(broker):
     # Broken if a typo, an empty shell variable or a variable for another command deletes messages.
     known = broker.publish("t", "x")["id"]
@@ -130,6 +134,7 @@ def test_a_retained_message_of_a_forgotten_stream_is_deleted(broker):
     assert broker.http("GET", "/retained/t").json()["messages"] == []
 
 
+@pytest.mark.long
 @runs_as_root
 def test_deleting_works_on_full_disks(cluster, tmp_path):
     # Broken if the deletion needs the room that it is about to make, here or at a peer.
@@ -159,6 +164,7 @@ def test_deleting_works_on_full_disks(cluster, tmp_path):
             disk.close()
 
 
+@pytest.mark.long
 def test_deleting_is_refused_beside_an_earlier_release(cluster):
     # Broken if a deletion is accepted that a reachable broker would ignore, or if that broker keeps
     # the messages after its upgrade.

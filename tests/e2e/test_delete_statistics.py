@@ -168,6 +168,7 @@ def test_statistics_that_have_outlived_the_log_can_be_deleted(counting: Broker) 
     assert listed(counting) == []
 
 
+@pytest.mark.both_engines
 def test_messages_only_deletes_messages(broker: Broker) -> None:
     # Broken if the option needs statistics, or if a mistake in it deletes anything.
     ids = [broker.publish(topic, topic)["id"] for topic in "abc"]
@@ -192,6 +193,7 @@ def test_messages_only_keeps_the_charts(counting: Broker) -> None:
     assert [d["kind"] for d in counting.http("GET", "/deletions").json()["deletions"]] == ["messages-only"]
 
 
+@pytest.mark.long
 @runs_as_root
 @pytest.mark.parametrize(("free_mib", "pictures"), [(2, 40), (12, 0)])
 def test_messages_only_counts_first_on_a_full_disk(cluster: Cluster, free_mib: int, pictures: int) -> None:
@@ -213,6 +215,7 @@ def test_messages_only_counts_first_on_a_full_disk(cluster: Cluster, free_mib: i
     wait_for(lambda: broker.http("POST", "/topics/t", "x").status == 201, 40, "room")
 
 
+@pytest.mark.long
 def test_only_counted_messages_are_erased_while_the_statistics_fail(counting: Broker) -> None:
     # Broken if failing statistics keep the deletion from making room, or lose a reading to it.
     counting.publish("t", "1")
@@ -229,6 +232,7 @@ def test_only_counted_messages_are_erased_while_the_statistics_fail(counting: Br
     assert sum(points(counting, "t", "", "count")) == 2
 
 
+@pytest.mark.ci
 def test_messages_only_is_refused_beside_an_earlier_release(cluster: Cluster) -> None:
     # Broken if 0.3.0 takes the request, or its record, for a deletion of the statistics.
     ports = free_ports(2)
@@ -263,6 +267,7 @@ def test_messages_only_is_refused_beside_an_earlier_release(cluster: Cluster) ->
     assert bodies(old) == [] and points(old, "t", "", "count") == [1]
 
 
+@pytest.mark.ci
 def test_the_dialog_names_the_statistics_and_can_keep_them(counting: Broker) -> None:
     # Broken if the web UI deletes charts without naming them, or although the box is ticked.
     import_years(counting, "home/meter", 2)

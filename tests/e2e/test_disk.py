@@ -59,6 +59,7 @@ def wait_says(broker, ready):
              f"{broker.port} to say everywhere that it is {'' if ready else 'not '}ready")
 
 
+@pytest.mark.long
 @runs_as_root
 def test_a_full_disk_matters_where_another_broker_is_able(cluster, small):
     # Broken if clients are kept from brokers that could serve readers when every disk is full,
@@ -101,6 +102,7 @@ def streams_of(broker, origin):
 # ---- full ------------------------------------------------------------------
 
 
+@pytest.mark.long
 @runs_as_root
 def test_full_disk(cluster, small):
     # Broken if a refused publish leaves a trace anywhere, a stream is burned for nothing,
@@ -157,6 +159,7 @@ def test_a_disk_in_memory(small):
     assert "is on tmpfs" in a.stderr()
 
 
+@pytest.mark.long
 @runs_as_root
 def test_space_that_others_take_and_free(cluster, small):
     # Broken if the disk is looked at only when something is committed, or a stream is burned
@@ -193,6 +196,7 @@ def test_a_disk_at_the_edge_does_not_flap(cluster, small):
     assert 7 * MiB < a.disk.free() < 12 * MiB
 
 
+@pytest.mark.timed
 @runs_as_root
 def test_retention_makes_room(cluster, small):
     # Broken if pages that retention freed within the file do not count as room.
@@ -237,6 +241,7 @@ def lines(broker, count, bytes_each):
     return [json.loads(line) for line in a.body.splitlines()]
 
 
+@pytest.mark.timed
 @runs_as_root
 def test_age_makes_room_on_a_small_disk(cluster, small):
     # Broken if what is written in one go takes the room that the WAL needs to be copied, and
@@ -314,6 +319,7 @@ class Load:
             w.end(60)
 
 
+@pytest.mark.long
 @runs_as_root
 def test_full_twice_under_load_with_kill_9(cluster, small):
     # Broken if a full disk, or a crash while it is full, loses what was acknowledged or keeps
@@ -388,6 +394,7 @@ def test_a_commit_that_fails(failing):
     assert streams_of(a, a) == streams_of(b, a) == 2
 
 
+@pytest.mark.long
 def test_a_failing_disk_gets_no_work(failing):
     # Broken if workers did the same message again and again where nobody can record that it is done.
     cluster, shim, a, b = failing
@@ -404,6 +411,7 @@ def test_a_failing_disk_gets_no_work(failing):
     shim.work()
 
 
+@pytest.mark.long
 def test_lines_whose_commit_fails(failing):
     # Broken if lines that may be stored are answered as refused: their client sends them again.
     cluster, shim, a, b = failing
@@ -422,6 +430,7 @@ def test_lines_whose_commit_fails(failing):
     cluster.wait_equal()
 
 
+@pytest.mark.long
 def test_the_first_commit_of_a_stream_fails(failing):
     # Broken if a message that never reached a disk spreads, or leaves its stream behind.
     cluster, shim, a, b = failing
@@ -466,6 +475,7 @@ def test_a_failed_fsync(failing):
 # ---- read-only -------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_a_disk_that_turns_read_only(failing):
     # Broken if a broker burns a stream, or stops serving, when the system makes its disk
     # read-only; or waits for a restart when it is writable again.
@@ -525,6 +535,7 @@ def test_network_file_systems(cluster):
 # ---- other readers ---------------------------------------------------------
 
 
+@pytest.mark.long
 def test_a_reader_that_does_not_end(broker):
     # Broken if a WAL that grows for another program's sake is not told, stops the broker, or
     # stays long when that program is done.

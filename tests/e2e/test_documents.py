@@ -65,6 +65,7 @@ WITH_COMMANDS = [name for name in documents() if any(kind in ("run", "tree") for
 GO_PACKAGES = "/usr/share/gocode"
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 @pytest.mark.parametrize("name", [name for name in WITH_COMMANDS if name not in WITH_OWN_TEST])
 def test_what_a_document_says_works(name, tmp_path):
@@ -73,6 +74,7 @@ def test_what_a_document_says_works(name, tmp_path):
         reader.follow(name)
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
 def test_the_tutorial_with_a_phone(cluster, tmp_path_factory, monkeypatch):
@@ -96,6 +98,7 @@ def node_modules():
     return os.path.join(npm.install("mqtt_clients"), "node_modules")
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 def test_the_guide_for_javascript(node_modules, tmp_path):
     # Broken if a program of the guide does not work with MQTT.js or with fetch.
@@ -104,6 +107,7 @@ def test_the_guide_for_javascript(node_modules, tmp_path):
         reader.follow(GUIDE("JAVASCRIPT"))
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not shutil.which("go") or not os.path.isdir(f"{GO_PACKAGES}/src/github.com/eclipse"),
                     reason="Go or its Paho is missing: tools/setup --long")
@@ -114,6 +118,7 @@ def test_the_guide_for_go(tmp_path):
         reader.follow(GUIDE("GO"))
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 def test_the_guide_for_c(tmp_path):
     # Broken if a program of the guide does not compile or work with the installed library.
@@ -123,6 +128,7 @@ def test_the_guide_for_c(tmp_path):
         reader.follow(GUIDE("C"))
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 def test_the_guide_for_a_web_page(node_modules, tmp_path):
     # Broken if a page of the guide does not show the stored message, or its button publishes nothing.
@@ -256,6 +262,7 @@ def test_a_garbled_row_stops_the_reference(tmp_path, line, problem):
     assert done.returncode == 1 and problem in done.stderr, done.stderr
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 def test_the_demonstration_on_jetstream(tmp_path):
     # Broken if `./run --engine jetstream` does not start servers and brokers, and send a message across.
@@ -279,6 +286,7 @@ def test_the_house_of_the_demonstration(cluster):
         assert len([row for row in table.splitlines() if re.fullmatch(r"[^,]+(,[\d.]+)+", row)]) >= 95, table
 
 
+@pytest.mark.long
 def test_the_demonstration(tmp_path):
     # Broken if `./run` does not build, start three brokers and send a message across.
     done = subprocess.run(["./run", "--once"], cwd=ROOT, env=clean_env({"TMPDIR": str(tmp_path)}),

@@ -5,6 +5,8 @@ import signal
 import sqlite3
 from contextlib import closing
 
+import pytest
+
 from cluster import BIN, free_ports, hearsay, wait_for
 from mixed_cluster import group
 from releases import build
@@ -65,6 +67,7 @@ def test_a_tombstone_reaches_a_broker_after_retention(cluster):
     wait_for(lambda: b.http("GET", "/retained/lamp").json()["messages"] == [], 20, "the tombstone")
 
 
+@pytest.mark.long
 def test_a_broker_without_the_rule_asks_the_others(cluster):
     # Broken if a broker that keeps everything settles for the digests that a broker with `keep` has sent.
     ports = free_ports(3)
@@ -84,6 +87,7 @@ def test_a_broker_without_the_rule_asks_the_others(cluster):
     assert history(late, "meter") == (["0", "1", "2"], 0)
 
 
+@pytest.mark.long
 def test_an_older_broker_gets_erased_messages_and_is_compacted(cluster):
     # Broken if an older release refuses what is left of an erased message, or if its file loses anything, or
     # cannot shrink, after `hearsay compact`.

@@ -37,6 +37,7 @@ class Talker:
         assert self.process.wait(20) == 0, self.read()
 
 
+@pytest.mark.long
 def test_a_chat_outlives_a_broker(cluster, tmp_path):
     # Broken if what people copy from examples/ loses or repeats a line when it changes brokers.
     brokers = cluster.make(2)
@@ -82,6 +83,7 @@ def test_a_sensor_without_a_broker(cluster, tmp_path):
     assert all(float(m["body"]) >= 0 for m in found[2:])
 
 
+@pytest.mark.long
 @pytest.mark.skipif(SLOW, reason="no broker takes part")
 def test_a_sketch_is_compiled(tmp_path):
     # Broken if the Arduino's compiler refuses the lamp.

@@ -86,6 +86,7 @@ def test_nobody_gets_what_has_expired(cluster):
     assert read_everywhere(a.start()) == want
 
 
+@pytest.mark.both_engines
 def test_a_rule_for_topics(cluster):
     # Broken if messages outlive the time that the operator gave their topic, or not the one that they say themselves.
     port = free_ports(1)[0]
@@ -101,6 +102,7 @@ def test_a_rule_for_topics(cluster):
     assert [(m["body"], m["meta"]["message-expiry"]) for m in b.poll("t/#")[0]] == [("later", "600"), ("later", "3600")]
 
 
+@pytest.mark.long
 def test_a_work_group_is_done_with_it(broker):
     # Broken if a worker got a message after its time, or if that counted as a failure.
     make(broker, attempts=1)
@@ -121,6 +123,7 @@ def test_a_work_group_is_done_with_it(broker):
     assert show(broker)["dead"] == 0 and broker.poll("$dead/#")[0] == []
 
 
+@pytest.mark.long
 def test_no_gap_for_what_expired_before_retention_came(cluster):
     # Broken if a reader were told that it missed messages that it would not have got, or not of one that it would
     # have; or if a group waited for ever for such a message.
@@ -158,6 +161,7 @@ def test_no_gap_at_all_if_everything_expired(cluster):
     assert b.restart().poll("t/#", cursor)[0] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("retention", ["2s", "1h"])  # the gap lies below the floor, or in the log
 def test_no_gap_for_what_expired_while_a_broker_was_away(cluster, retention):
     # Broken if only the broker that removed the messages knew that they had expired: the broker that is told of the

@@ -6,6 +6,8 @@ import re
 import signal
 import subprocess
 
+import pytest
+
 from cluster import BIN, SLOW, clean_env, hearsay, wait_for
 from exports import apart, export, fill, messages
 from terminal import Terminal
@@ -99,6 +101,7 @@ def test_a_table_that_a_spreadsheet_has_saved(broker, tmp_path):
         assert done.returncode == 1 and re.fullmatch(f".*row 3: .*{cause}.*\n0 published, 0 failed\n", done.stderr)
 
 
+@pytest.mark.long
 def test_a_table_need_not_fit_into_memory(broker, tmp_path):
     table, rows = tmp_path / "table.csv", 1000
     table.write_text("topic,body\n" + f't,"{"x" * 30_000}\n{"y" * 30_000}"\n' * rows)

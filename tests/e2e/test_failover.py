@@ -31,6 +31,7 @@ def subscribe(*brokers, topic="x", extra=()):
 # ---- subscribe -------------------------------------------------------------
 
 
+@pytest.mark.timed
 def test_a_subscriber_outlives_its_brokers(three):
     # Broken if a waiting subscriber hangs at a dead broker, or loses or repeats at the next.
     a, b, c = three.brokers
@@ -128,6 +129,7 @@ class Cutter:
             pass
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("at", [1, 200, 2000, 900_000])
 def test_a_broker_dies_within_a_page(three, at):
     # Broken if what came of a page is printed, and again from the next broker; or never.
@@ -145,6 +147,7 @@ def test_a_broker_dies_within_a_page(three, at):
     assert bodies(reader) == want
 
 
+@pytest.mark.timed
 def test_the_first_of_the_list_is_dead_at_start(cluster):
     # Broken if a client needs the first broker of its list.
     broker = cluster.make(1)[0]
@@ -190,6 +193,7 @@ def stored(cluster, broker):
     return Counter(int(m["body"].split()[1]) for m in broker.read_all())
 
 
+@pytest.mark.timed
 def test_lines_go_on_at_the_next_broker(three):
     # Broken if a line is lost, or is there twice without being named.
     a, b, c = three.brokers
@@ -213,6 +217,7 @@ def test_lines_go_on_at_the_next_broker(three):
     assert f"{count} published, 0 failed{end}" in writer.err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("once", [True, False])
 def test_lines_whose_answers_are_cut_off(three, once):
     # Broken if a line is lost or repeated without being named, or any is repeated by --once.
@@ -253,6 +258,7 @@ def test_lines_outlive_a_restart_of_the_only_broker(broker):
     assert {n for n, times in held.items() if times > 1} <= named(writer.err, TWICE)
 
 
+@pytest.mark.timed
 def test_lines_leave_a_broker_that_stops(three):
     # Broken if a broker that is stopped in good order takes lines along, or makes repeats.
     a, b, _ = three.brokers
@@ -268,6 +274,7 @@ def test_lines_leave_a_broker_that_stops(three):
     assert {n for n, times in held.items() if times > 1} <= named(writer.err, TWICE)
 
 
+@pytest.mark.timed
 def test_lines_leave_a_broker_that_stands_still(three):
     # Broken if a stopped process holds its clients for longer than --timeout.
     a, b, _ = three.brokers
@@ -303,6 +310,7 @@ def test_lines_when_no_broker_is_left(broker):
     assert set(range(1, acked + 1)) <= held <= set(range(1, acked + 1)) | unknown
 
 
+@pytest.mark.timed
 def test_lines_that_follow_what_a_dead_broker_alone_had(cluster):
     # Broken if each line waits anew for what nobody can supply, or says that it is in order.
     a, b = cluster.make(2, relays=True)

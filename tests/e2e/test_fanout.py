@@ -32,6 +32,8 @@ def messages_of(count):
             for i in range(count)]
 
 
+@pytest.mark.ci
+@pytest.mark.both_engines
 @pytest.mark.order_across_topics
 def test_each_of_many_gets_all_with_its_cursors(broker):
     """Broken when what was encoded for one is not what another is to get: another order, a

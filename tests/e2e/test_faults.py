@@ -8,6 +8,8 @@ import itertools
 import os
 import threading
 
+import pytest
+
 from cluster import Http, copy_file, wait_for
 from load import Worker
 
@@ -119,6 +121,7 @@ def check_everywhere(cluster, acked):
         assert max(collections.Counter(b for _, b in content).values()) == 1
 
 
+@pytest.mark.long
 def test_kill_9_three_times_under_load(three):
     # Broken if a crash loses what was acknowledged, repeats it, or breaks a cursor.
     load, hopper = Load(three), Hopper(three)
@@ -135,6 +138,7 @@ def test_kill_9_three_times_under_load(three):
     check_everywhere(three, acked)
 
 
+@pytest.mark.long
 def test_a_hop_at_every_read_while_all_publish(three):
     # Broken if a cursor means anything else at another broker.
     load, hopper = Load(three), Hopper(three)
@@ -216,6 +220,7 @@ def test_a_lost_database_is_rebuilt(three):
         assert [m["body"] for m in broker.read_all()] == [str(i) for i in range(50)] + ["after"]
 
 
+@pytest.mark.long
 def test_the_coordinator_dies(three):
     # Broken if the others wait for a dead coordinator, or if a restart of a lower broker
     # changes who leads.

@@ -108,6 +108,7 @@ def test_a_range_begins_with_the_reading_before_it(cluster: Cluster, tmp_path: p
     assert {topic: read(topic, "increase")[topic]["increase"] for topic in increases} == increases
 
 
+@pytest.mark.both_engines
 def test_the_newest_value_holds_until_now(cluster: Cluster) -> None:
     """Broken if an engine has no figures, or if a value holds into the future."""
     [broker] = cluster.make(1)
@@ -152,6 +153,7 @@ def test_empty_steps_count_towards_the_limits(cluster: Cluster) -> None:
     assert "try step=" in broker.http("GET", "/series/t/0/+?with=average&step=10s").json()["detail"]
 
 
+@pytest.mark.ci
 def test_rows_of_an_earlier_release_are_approximate(cluster: Cluster) -> None:
     """Broken if old years have no figures or claim to be exact, or if an old broker silently ignores --with."""
     old = add_old(cluster, free_ports(1)[0]).start()
@@ -165,6 +167,7 @@ def test_rows_of_an_earlier_release_are_approximate(cluster: Cluster) -> None:
     assert (one["average"], one["approximate"], answer.headers["Hearsay-Approximate"]) == (100.5, True, "true")
 
 
+@pytest.mark.long
 def test_the_page_draws_the_figures(cluster: Cluster) -> None:
     """Broken if bars ignore their period, a power has no energy, or an unchanged value is not drawn."""
     [broker] = cluster.make(1, args=ON)

@@ -395,6 +395,7 @@ def read_until_it_ends(broker):
     wait_for(read_on, 20, "the broker to end")
 
 
+@pytest.mark.long
 def test_a_file_that_breaks_while_it_is_used(cluster):
     # Broken if a broker goes on with a broken file though another one has all of it; or what
     # was acknowledged is lost on the way to a new one.

@@ -31,6 +31,7 @@ class Post(threading.Thread):
         self.answer = self.broker.http("POST", "/topics/x", self.body, timeout=120)
 
 
+@pytest.mark.long
 def test_nothing_leaves_before_fsync(slow_disk):
     # Broken if an acknowledgement, a delivery or a durable ack runs ahead of the disk.
     cluster, shim, a, b = slow_disk
@@ -70,6 +71,7 @@ def test_nothing_leaves_before_fsync(slow_disk):
     subscriber.close()
 
 
+@pytest.mark.long
 def test_mqtt_waits_for_the_fsync(slow_disk):
     # Broken if PUBACK or PUBREC ran ahead of the disk, or if a client was cut off since the broker's disk is slow.
     _, shim, broker, _ = slow_disk
@@ -95,6 +97,7 @@ def test_mqtt_waits_for_the_fsync(slow_disk):
             assert busy.read() == (0x40, struct.pack("!H", i))
 
 
+@pytest.mark.long
 def test_the_first_batch_of_a_stream_waits_too(slow_disk):
     # Broken if a peer learns of a stream whose birth is not on its broker's disk.
     cluster, shim, a, b = slow_disk

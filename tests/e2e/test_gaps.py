@@ -104,6 +104,7 @@ def assert_all_once(first, last, seqs, gaps, where):
     assert not named or not seqs or named[-1] < seqs[0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("face", FACES, ids=lambda f: f.__name__)
 def test_an_old_cursor_is_told_what_is_gone(cluster, face):
     # Broken if what expired while a client was away were lost in silence, named wrongly, or
@@ -149,6 +150,7 @@ def test_gaps_alone_are_an_answer(cluster):
     assert get_page(b, f"/topics/t?cursor={seen['cursor']}&wait=0")["gaps"][0]["from"] == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("accept", ["text/event-stream", "application/x-ndjson"])
 def test_a_live_stream_that_lags_is_told(cluster, accept):
     # Broken if a client that does not read for long lost in silence what expired meanwhile.
@@ -172,6 +174,7 @@ def test_a_live_stream_that_lags_is_told(cluster, accept):
     assert all((g["stream"], g["origin"]) == where for g in gaps)
 
 
+@pytest.mark.long
 def test_a_gap_wakes_who_reads_something_else(cluster):
     # Broken if a broker that gets a gap from a peer told only those whose filter might match, or
     # if a client were told of it again at the next broker.
@@ -200,6 +203,7 @@ def test_a_gap_wakes_who_reads_something_else(cluster):
         cursor = page["cursor"]
 
 
+@pytest.mark.ci
 def test_thousands_of_gaps(cluster):
     # Broken if an answer with a gap for each of thousands of streams were cut, or if the limit
     # on messages counted them.

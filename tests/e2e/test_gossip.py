@@ -4,6 +4,8 @@ import json
 import socket
 import time
 
+import pytest
+
 from cluster import SLOW, free_ports, wait_for
 
 IDLE_WINDOW = 5.5  # a whole HEADS leaves every 5 s
@@ -17,6 +19,7 @@ def bytes_in_window(cluster):
     return sum(r.bytes for r in cluster.relays) - before
 
 
+@pytest.mark.timed
 def test_a_burst_of_300_connections(cluster):
     # Broken if a closed socket loses what was written, or if redundant copies travel.
     brokers = cluster.make(3, relays=True)
@@ -43,6 +46,7 @@ def test_a_burst_of_300_connections(cluster):
         assert took < 2, f"{took} s"
 
 
+@pytest.mark.long
 def test_alternating_ends_in_quiet(cluster):
     # Broken if a message that comes back, or a stamp that rises, keeps brokers talking.
     a, b = cluster.make(2, relays=True)
@@ -93,6 +97,7 @@ def test_a_broker_that_was_down_gets_it_when_it_starts(cluster):
     again.close()
 
 
+@pytest.mark.long
 def test_a_cut_link_heals(cluster):
     # Broken if either side stops taking publishes, or if healing loses or doubles one.
     a, b = cluster.make(2, relays=True)

@@ -6,6 +6,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 import cluster as harness
 from client import Client
 from clocks import HOUR, Machine
@@ -13,6 +15,8 @@ from groups import Workers, call, done, make, show, take, wait_group
 from retention import ruled
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_each_message_goes_to_one_worker(three):
     # Broken if workers at three brokers did the same work twice, or if a message was forgotten.
     make(three.brokers[0])
@@ -26,6 +30,8 @@ def test_each_message_goes_to_one_worker(three):
     harness.wait_for(lambda: all(show(b)["backlog"] == 0 for b in three.brokers), what="an empty group")
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_messages_of_a_kind_are_done_in_order(three):
     # Broken if workers at several brokers had two messages of one door at a time, or got them in another order.
     assert make(three.brokers[0], ordered_by=2, retry="0s")["new"]
@@ -54,6 +60,7 @@ def test_messages_of_a_kind_are_done_in_order(three):
     assert all(of == sorted([*range(12), 7]) for of in begun.values()), begun
 
 
+@pytest.mark.long
 def test_what_a_worker_leaves_goes_to_others(broker):
     # Broken if a message was lost, or came late, when its lease ended, its worker refused it, went away or had no room.
     make(broker, lease="1s", retry="0s")
@@ -87,6 +94,7 @@ def test_what_a_worker_leaves_goes_to_others(broker):
     assert sorted(bodies) == list(range(12))
 
 
+@pytest.mark.both_engines
 def test_a_message_that_always_fails_is_put_aside(broker):
     # Broken if one bad message kept workers busy for ever, or vanished without a trace.
     make(broker, attempts=2, retry="0s")
@@ -132,6 +140,7 @@ def test_what_is_done_stays_done_after_a_restart(broker):
     assert sorted(int(m["body"]) for m in again) == list(range(1, 20, 2))
 
 
+@pytest.mark.long
 def test_a_group_survives_its_coordinator(three):
     # Broken if work stopped, or was lost, when the broker died that hands it out.
     a, b, c = three.brokers
@@ -159,6 +168,8 @@ def test_a_group_survives_its_coordinator(three):
     assert len(workers.got) == len(left)
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_workers_are_named(cluster):
     # Broken if nobody could find out which worker keeps a message to itself, or who has what is refused elsewhere.
     cluster.make(2)
@@ -184,6 +195,7 @@ def test_workers_are_named(cluster):
             assert refused.status == 409 and "its lease has ended" in refused.json()["detail"]
 
 
+@pytest.mark.long
 def test_a_full_disk_keeps_no_work(cluster):
     # Broken if a message stayed with a broker that could not record its end, or if workers there got more of them.
     path = f"{cluster.folder}/options"
@@ -208,6 +220,7 @@ def test_a_full_disk_keeps_no_work(cluster):
     done(other, again, *take(other))
 
 
+@pytest.mark.long
 def test_a_worker_does_not_wait_while_a_backlog_is_counted(broker):
     # Broken if messages that nobody asked for yet hold up those that a worker waits for.
     lines = b'{"topic":"t/a","body":"x"}\n' * 20_000
@@ -221,6 +234,7 @@ def test_a_worker_does_not_wait_while_a_backlog_is_counted(broker):
     assert sorted(waits)[4] < 0.2, waits
 
 
+@pytest.mark.both_engines
 def test_where_a_group_begins(broker):
     # Broken if a new group left out older messages that it was to have, or had those that it was not.
     broker.publish("t/a", "older")
@@ -232,6 +246,7 @@ def test_where_a_group_begins(broker):
     assert take(broker, "new")[0]["body"] == "newer"
 
 
+@pytest.mark.both_engines
 def test_wrong_calls_are_explained(broker):
     # Broken if a mistake was answered with silence, or with success.
     def refused(path, status, code, **wanted):
@@ -286,6 +301,7 @@ def test_a_job_queue_in_one_line(broker, tmp_path):
     assert worker.end() == 0
 
 
+@pytest.mark.not_emulated("qemu turns vfork() into fork(), so posix_spawn() cannot report a missing command")
 def test_a_misspelt_command_uses_up_no_attempts(broker):
     # Broken if a typing error put all messages of a group aside.
     make(broker, attempts=1, retry="0s")
@@ -295,6 +311,8 @@ def test_a_misspelt_command_uses_up_no_attempts(broker):
     assert take(broker)[0]["attempt"] == 1
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_one_command_sends_back_what_was_given_up(broker):
     # Broken if messages stayed aside after their reason was mended, or were sent back twice.
     longest = Client("work", "--port", str(broker.port), "--group", "n" * 64, "--retry-dead")
@@ -324,6 +342,7 @@ def test_ids_may_be_written_as_libraries_write_forms(broker):
         assert call(broker, "g/done", id=between.join(ids)).json()["settled"] == 2
 
 
+@pytest.mark.long
 def test_a_command_may_take_longer_than_a_short_lease(broker, tmp_path):
     # Broken if a message was worked on twice since its lease was short, or if a killed worker looked like success.
     out = tmp_path / "out"
@@ -340,6 +359,8 @@ def test_a_command_may_take_longer_than_a_short_lease(broker, tmp_path):
     assert worker.end() == 1
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_a_running_command_outlasts_a_restart(broker, tmp_path):
     # Broken if a restart gave a message to a second worker while the first one's command was running,
     # or if `hearsay work` gave up a result because the broker was down for a moment.
@@ -362,6 +383,7 @@ def test_a_running_command_outlasts_a_restart(broker, tmp_path):
     assert worker.end() == 0
 
 
+@pytest.mark.both_engines
 def test_only_topics_of_the_group_are_sent_back_to_it(broker):
     # Broken if workers got topics that their group does not have, such as those of an older one of its name.
     make(broker)
@@ -419,6 +441,7 @@ def records_of(broker):
     return broker.sqlite("SELECT key FROM promises WHERE key LIKE 'group/%/%' AND length(body) > 0")
 
 
+@pytest.mark.long
 def test_a_removed_group_leaves_no_records(cluster):
     # Broken if what workers had finished stayed on disk after the end of its group, at a broker that was away, too;
     # or if the records of another group went with it.
@@ -445,6 +468,7 @@ def test_a_removed_group_leaves_no_records(cluster):
     assert len(take(here, limit=10)) > 0
 
 
+@pytest.mark.long
 def test_records_of_a_broker_that_never_returns_go_too(cluster):
     # Broken if another broker deleted them at once, while their writer may still use them; or never.
     machine = Machine(cluster.folder)
@@ -462,6 +486,7 @@ def test_records_of_a_broker_that_never_returns_go_too(cluster):
     harness.wait_for(lambda: records_of(here) == [], what="the end of the records")
 
 
+@pytest.mark.long
 def test_a_backlog_on_disk_is_counted(cluster):
     # Broken if the backlog were wrong when it is counted with the index of the log: for a frequent topic, for rare
     # ones, or for a group that begins in the middle.
@@ -487,6 +512,7 @@ def test_a_backlog_on_disk_is_counted(cluster):
     assert show(broker, "rare")["removed"] == 0
 
 
+@pytest.mark.long
 def test_replaced_messages_are_no_backlog(cluster):
     # Broken if the count with the index of the log included messages of which only the newest is kept.
     broker = ruled(cluster, harness.free_ports(1)[0], '[topic "t/#"]\nkeep = 1\n', "--tail-bytes", "0").start()

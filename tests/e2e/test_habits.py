@@ -100,6 +100,7 @@ def test_a_value_of_two_words(tmp_path):
         assert done.returncode == 2 and "put quotes around '30 days'" in done.stderr
 
 
+@pytest.mark.not_emulated("/proc shows the emulator's command line")
 def test_a_password_leaves_the_command_line(broker):
     # Broken if each user of the machine can read it as long as the command runs.
     for args in (["-u", "ada", "-P", "hush-1"], ["-L", f"mqtt://ada:hush-1@{broker.ip}:{broker.port}/t"]):
@@ -190,6 +191,7 @@ def test_colours(broker, env):
     assert "\x1b" not in hearsay("status", *here(broker), env=env).stdout
 
 
+@pytest.mark.long
 def test_watching_the_status(broker):
     # Broken if who watches a broker that restarts has to begin again.
     run = Client("status", *here(broker), "--watch", "--json")

@@ -18,6 +18,8 @@ from cluster import Broker, Cluster, wait_for
 from raw import Raw, request_bytes
 from rights import MqttClient
 
+pytestmark = pytest.mark.both_engines
+
 Encoder = Callable[[Broker], bytes]
 
 RATE = 50

@@ -103,6 +103,7 @@ class Bursts(threading.Thread):
             self.problem = e
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("accept", ["application/x-ndjson", "text/event-stream"])
 def test_who_lags_goes_from_memory_to_disk_and_back(cluster, accept):
     # Broken if a message is lost or comes twice where a subscription changes between the two,
@@ -223,6 +224,7 @@ def read_each(socks, count):
                 left -= 1
 
 
+@pytest.mark.long
 @pytest.mark.skipif(SLOW, reason="the sanitizer's memory is another")
 def test_thousands_that_never_read_take_next_to_no_memory(cluster):
     # Broken if a subscriber that does not read costs memory for what it does not take, or does
@@ -316,6 +318,7 @@ def test_a_page_that_was_read_leaves_no_memory_behind(cluster):
         assert broker.resident_kib() - before < 8 << 10
 
 
+@pytest.mark.long
 def test_readers_do_not_hold_up_the_log_beside_the_file(cluster):
     # Broken if a read of history keeps a transaction open: the WAL could not be begun anew
     # while anybody reads, and would take all that is published.

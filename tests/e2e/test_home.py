@@ -5,6 +5,8 @@ import random
 import struct
 import time
 
+import pytest
+
 import cluster as harness
 from mqtt import packet, text
 
@@ -175,6 +177,7 @@ async def live(cluster):
         await thing.end()
 
 
+@pytest.mark.long
 def test_every_device_shows_its_true_state(cluster):
     # Broken if a house full of devices was shown as offline, or one that is off as on, after a broker died or after a
     # network cut.

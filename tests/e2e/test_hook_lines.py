@@ -14,7 +14,7 @@ from endpoint import Endpoint
 from hooks import hook, recipe, reports, start
 from line_protocol import write
 
-pytestmark = pytest.mark.loopback_only
+pytestmark = [pytest.mark.both_engines, pytest.mark.loopback_only]
 
 VICTORIA = f"{ROOT}/build/victoria-metrics/usr/bin/victoria-metrics"
 EARLIER = int(time.time()) - 7200
@@ -47,6 +47,7 @@ def run_victoria(folder):
             process.terminate()
 
 
+@pytest.mark.long
 def test_victoria_metrics_gets_each_reading_through_outages(cluster):
     def send(numbers):
         write(broker, "\n".join(f"air,room=hall speed={i} {EARLIER + i}" for i in numbers))

@@ -40,6 +40,7 @@ def test_a_recipe_posts_what_its_service_documents(cluster, name, path, expected
     assert expected.items() <= json.loads(request.body).items() and "X-Evil" not in request.headers
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
 def test_ntfy_shows_an_alarm_that_began_while_it_was_down(cluster):
     broker = start_with_recipe(cluster, "phone", "http://127.0.0.1:8080")
@@ -51,6 +52,7 @@ def test_ntfy_shows_an_alarm_that_began_while_it_was_down(cluster):
         ("water", 4, HOSTILE), ("water", 4, "The alarm water has ended for leak/cellar.")]
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
 def test_ntfy_behind_a_failing_proxy_shows_the_present_state_last_and_then_a_test(cluster):
     failures = [502, 502]
@@ -73,6 +75,7 @@ def test_ntfy_behind_a_failing_proxy_shows_the_present_state_last_and_then_a_tes
         ("test", "This is a test from Hearsay.")]
 
 
+@pytest.mark.both_engines
 def test_when_body_method_and_several_topics(cluster):
     endpoint = Endpoint(cluster)
     broker = start(cluster, hook("h", endpoint.url + "/{1}", "topic = u/#", "method = PUT", "when = value() > 1",

@@ -32,6 +32,7 @@ class SlowEndpoint(Endpoint):
             self.has_ended.set()
 
 
+@pytest.mark.long
 def test_a_request_that_was_still_connecting_is_withdrawn(cluster):
     # Broken if the old value arrives behind the new one, which another broker has posted meanwhile.
     certificate = make_cert(cluster.folder, "endpoint")

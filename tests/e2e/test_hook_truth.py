@@ -33,6 +33,7 @@ def test_a_test_is_shaped_and_signed_like_a_real_request(cluster):
     assert reports(broker)["h"]["sent"] == 0 and broker.read_all() == []
 
 
+@pytest.mark.both_engines
 def test_an_administrator_sends_a_test_over_http(cluster):
     endpoint = Endpoint(cluster)
     write(cluster, "hearsay.conf", hook("h", endpoint.url))
@@ -85,6 +86,7 @@ def start_pair_that_differs(cluster):
     return spare
 
 
+@pytest.mark.both_engines
 def test_the_status_of_a_spare_shows_the_failure_and_the_difference(cluster):
     spare = start_pair_that_differs(cluster)
     status = spare.cli("status").stdout
@@ -98,6 +100,7 @@ def playwright():
     npm.install("page")
 
 
+@pytest.mark.long
 def test_the_page_of_a_spare_shows_the_failure_and_the_difference(playwright, cluster, monkeypatch):
     browser = browser_page.browser.__wrapped__()  # the shared one is outside the namespace
     cluster.closers += [browser.stdin.close, browser.wait]
@@ -112,6 +115,7 @@ def test_the_page_of_a_spare_shows_the_failure_and_the_difference(playwright, cl
         page.check()
 
 
+@pytest.mark.long
 def test_a_request_that_has_timed_out_does_not_arrive_when_the_network_is_back(cluster):
     # Broken if the kernel goes on sending an old state, which then arrives after the present one.
     def unsent_bytes():

@@ -25,6 +25,7 @@ from house import add_user
 pytestmark = pytest.mark.loopback_only
 
 
+@pytest.mark.both_engines
 def test_a_request_has_the_message_and_its_signatures(cluster):
     certificate = make_cert(cluster.folder, "endpoint")
     endpoint = Endpoint(cluster, certificate=certificate)
@@ -45,6 +46,7 @@ def test_a_request_has_the_message_and_its_signatures(cluster):
         "webhook-signature": " ".join(signature(key, request) for key in KEYS)}
 
 
+@pytest.mark.long
 def test_requests_run_in_parallel_and_batches_have_a_size_limit(cluster):
     together = threading.Barrier(4, timeout=20)
     single, batches = Endpoint(cluster, lambda request: 200 + together.wait()), Endpoint(cluster)
@@ -60,6 +62,7 @@ def test_requests_run_in_parallel_and_batches_have_a_size_limit(cluster):
     assert batches.requests[0].headers["Content-Type"] == "application/x-ndjson"
 
 
+@pytest.mark.long
 def test_each_bad_endpoint_gives_one_line_and_holds_up_nothing(cluster):
     assert hearsay("tls", "init", "--dir", "tls", "--host", "localhost", cwd=cluster.folder).returncode == 0
     expired = sign(f"{cluster.folder}/tls", "old", "IP:127.0.0.1", days=-1)[1::2]
@@ -128,6 +131,7 @@ def test_operators_see_an_outage_and_repair_it_with_sighup(cluster):
     wait_for(lambda: "accepts messages again" in broker.stderr())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("damage", ["body = zeroblob(9)", "key = key || 'x'"], ids=["body", "key"])
 def test_a_damaged_group_skips_no_message(cluster, damage):
     endpoint = Endpoint(cluster)
@@ -144,6 +148,7 @@ def test_a_damaged_group_skips_no_message(cluster, damage):
     assert endpoint.accepted() == ["1", "2"] and "hook h: its work group is damaged" in broker.stderr()
 
 
+@pytest.mark.both_engines
 def test_only_an_administrator_removes_the_group_of_a_former_hook(cluster):
     broker = start(cluster, hook("h", NOBODY))
     wait_for(lambda: broker.http("GET", "/groups/hook.h").json().get("hook"))
@@ -181,6 +186,7 @@ def test_mistakes_in_a_section_are_named(cluster):
         assert done.returncode == 1 and words in done.stderr and "hidden" not in done.stderr, done.stderr
 
 
+@pytest.mark.long
 def test_the_recipe_for_a_database_survives_kills_of_both_sides(cluster):
     def start_receiver():
         process = subprocess.Popen([sys.executable, f"{ROOT}/examples/hook_to_sqlite.py", "8080", "database.secret", "readings.db"],
@@ -209,6 +215,8 @@ def test_the_recipe_for_a_database_survives_kills_of_both_sides(cluster):
     wait_for(lambda: rows() == list(range(5000)), 40, "each reading once")
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_dead_letters_have_their_reason_and_can_be_sent_again(cluster):
     endpoint = Endpoint(cluster, lambda request: 422)
     broker = start(cluster, hook("door", endpoint.url + "/in/{2}", "attempts = 2", "retry = 10ms"))
@@ -224,6 +232,7 @@ def test_dead_letters_have_their_reason_and_can_be_sent_again(cluster):
     assert {request.path for request in endpoint.wait(4)[2:]} == {"/in?t%2Fx", "/in?t%2F.."}
 
 
+@pytest.mark.long
 def test_another_broker_takes_over_after_a_kill(cluster):
     endpoint = Endpoint(cluster, lambda request: 200 if len(endpoint.requests) < 20 else 503)
     start(cluster, hook("h", endpoint.url, "parallel = 4", "ordered-by = 2", "retry = 100ms"), brokers=3)
@@ -244,6 +253,7 @@ def playwright():
     npm.install("page")
 
 
+@pytest.mark.long
 def test_the_page_shows_a_hook_that_is_down(playwright, cluster, monkeypatch):
     browser = browser_page.browser.__wrapped__()  # the shared one is outside the namespace
     cluster.closers += [browser.stdin.close, browser.wait]
@@ -262,6 +272,7 @@ def test_the_page_shows_a_hook_that_is_down(playwright, cluster, monkeypatch):
         page.check()
 
 
+@pytest.mark.long
 def test_a_build_without_libcurl(tmp_path):
     # Only one file differs; it is linked before the archives, of which the linker takes what is still missing.
     rules = ("include Makefile\n"

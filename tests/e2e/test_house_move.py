@@ -44,6 +44,7 @@ def last_column(machine: Machine, host: str, query: str) -> list[float]:
     return [row[-1] for series in result.get("series", []) for row in series["values"]]
 
 
+@pytest.mark.long
 def test_a_house_moves_to_two_brokers(tmp_path: pathlib.Path) -> None:
     # Broken if the guides do not fit together, or a dashboard loses a point or counts it twice after a failover.
     with Lan(tmp_path) as lan:

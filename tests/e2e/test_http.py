@@ -247,6 +247,7 @@ def test_cursors_hop_and_after_orders(three):
     assert messages == []
 
 
+@pytest.mark.long
 def test_after_what_nobody_has(cluster):
     # Broken if a cursor from a lost broker blocked its client for ever, or were called covered.
     a, b = cluster.make(2, start=False)

@@ -172,6 +172,7 @@ def test_chunks_with_blanks_before_their_extensions(broker):
     assert request(broker, "GET", "/latest/t")[2] == b"abcde"
 
 
+@pytest.mark.long
 def test_an_empty_line_does_not_end_an_idle_connection(broker):
     # Broken if a client that ends its body with a line of its own found a 408 in place of its next answer.
     with Raw(broker, timeout=20) as idle, Raw(broker, timeout=20) as slow:

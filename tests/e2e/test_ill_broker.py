@@ -193,6 +193,7 @@ class Duties:
         print(f"duties {when}: {time.monotonic() - began:.1f} s")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("role", ["coordinator", "follower"])
 @pytest.mark.parametrize("illness", HEALTH)
 def test_every_duty_outlasts_every_illness(cluster, illness, role):
@@ -240,6 +241,7 @@ def test_a_coordinator_with_a_hanging_disk_is_passed_over(cluster):
     assert ill.http("POST", "/topics/a", "refused").status == 507
 
 
+@pytest.mark.long
 def test_a_device_that_waits_for_a_hanging_disk_is_let_go(cluster):
     # Broken if an unanswered publish keeps a device at the ill broker, and holds up its will.
     pair = Pair(cluster, True, "disk-timeout = 3s\n")
@@ -250,6 +252,7 @@ def test_a_device_that_waits_for_a_hanging_disk_is_let_go(cluster):
         wait_for(lambda: pair.well.read_all("wills/%23"), PROMISE_S, "the will")
 
 
+@pytest.mark.long
 def test_a_share_repeats_no_unstored_message_after_the_cure(cluster):
     # Broken if the member at the ill broker later gets QoS 0 messages that the other member has had.
     pair = Pair(cluster, True)
@@ -281,6 +284,7 @@ def playwright():
     npm.install("page")
 
 
+@pytest.mark.long
 def test_the_page_names_a_member_that_cannot_store(playwright, cluster, monkeypatch):
     # Broken if the web UI of the healthy broker says that all is well.
     pair = Pair(cluster, True)
@@ -302,6 +306,7 @@ def hang_disk(broker, shim):
         shim.wait_blocked()
 
 
+@pytest.mark.long
 def test_the_heartbeat_pauses_while_the_disk_hangs(cluster):
     # Broken if a lone broker that acknowledges nothing reports that all is well, or looks dead to its supervisor.
     shim, monitor = Shim(cluster.folder), Endpoint(cluster)
@@ -319,6 +324,7 @@ def test_the_heartbeat_pauses_while_the_disk_hangs(cluster):
     assert is_writable(broker)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_noticed", [False, True])
 def test_a_stop_does_not_wait_for_a_hanging_disk(cluster, is_noticed):
     # Broken if a broker with a hanging disk has to be killed, or loses an acknowledged message by its stop.
@@ -336,6 +342,7 @@ def test_a_stop_does_not_wait_for_a_hanging_disk(cluster, is_noticed):
     assert bodies(pair.ill.start(), "kept") == ["1"]
 
 
+@pytest.mark.long
 def test_a_lone_broker_with_a_full_disk_stays_ready(cluster):
     # Broken if readers are kept from the only broker, or it gives up an office that no other broker can take.
     broker = start(cluster, "disk-reserve = 1M\n")

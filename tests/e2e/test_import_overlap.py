@@ -54,6 +54,7 @@ def broker_values(broker: Broker) -> list[str]:
     return [line.split(",")[3] for line in broker.cli("export", "--history").stdout.splitlines()[1:]]
 
 
+@pytest.mark.ci
 def test_gaps_beside_the_sums_of_an_earlier_release(cluster: Cluster) -> None:
     # Broken if a broker that cannot tell its gaps gets the whole file, or if an hour with only sums looks empty.
     [old] = cluster.make(1, program=build("8c1487a7"), args=ON)
@@ -139,6 +140,7 @@ def test_an_import_fails_if_it_leaves_a_series_out(cluster: Cluster, tmp_path) -
     import_text(broker, f'm v=1 {START}\nn s="text" {old}\n', "--database", "home", code=1)
 
 
+@pytest.mark.ci
 def test_an_import_fails_if_it_leaves_a_series_of_texts_out(cluster: Cluster, tmp_path) -> None:
     # Broken if texts are lost in silence, or if a failed import that has stored something conceals its undo.
     config = tmp_path / "rules.conf"
@@ -157,6 +159,7 @@ def test_an_import_fails_if_it_leaves_a_series_of_texts_out(cluster: Cluster, tm
     assert "to undo it" in import_text(broker, f"{good}m,topic=private/a v=1 {START}\n", "--quiet", code=1)
 
 
+@pytest.mark.long
 def test_an_import_fails_if_its_rows_do_not_fit(cluster: Cluster) -> None:
     # Broken if the command succeeds, and the broker then removes the rows to keep its limit.
     broker = cluster.make(1, args=[*ON, "--statistics-bytes", "1M"])[0]

@@ -89,6 +89,7 @@ def undo(broker: Broker, said: str) -> None:
     assert broker.cli("delete", "--yes", "--id", said.split("--id ")[1].strip()).returncode == 0
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("title", ["room", "wo"])
 def test_parts_with_different_names_do_not_mix(broker: Broker, title: str) -> None:
     # Broken if the hall's readings continue the kitchen's series, or if an undone import still blocks them.
@@ -160,6 +161,7 @@ def test_the_last_of_repeated_points_survives_an_export(broker: Broker, form: li
     assert broker.cli("export", "--history").stdout == wanted
 
 
+@pytest.mark.ci
 def test_a_second_run_completes_an_interrupted_import(broker: Broker, tmp_path) -> None:
     # Broken if readings are lost or doubled after a full disk, or after a crash of the broker.
     path = tmp_path / "table.csv"

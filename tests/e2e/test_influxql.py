@@ -24,6 +24,7 @@ def values(http: Http, text: str) -> list[object]:
     return [row[-1] for row in rows(http, text)]
 
 
+@pytest.mark.both_engines
 def test_a_broker_without_statistics_answers_from_its_log(broker: Broker, http: Http) -> None:
     assert ask(http, "SHOW measurements") == [{"statement_id": 0}]
     publish(broker, [("tele/plug/SENSOR", {"ENERGY": {"Power": watts}}) for watts in (10, 30, 20)] + [("lamp", "ON"), ("note", "text")])
@@ -80,6 +81,7 @@ def test_each_way_to_log_in_works_and_no_password_reaches_the_log(cluster: Clust
     assert "s3cret" not in broker.stderr() and b"s3cret" not in rights.ask(broker, "GET", "/refusals").body
 
 
+@pytest.mark.timed
 def test_a_request_beyond_a_limit_gets_an_answer_that_names_it(broker: Broker, http: Http) -> None:
     publish(broker, [(f"many/{i}", 1) for i in range(10001)] + [("a" * 40 + "!", 1)])
     for text, cause in (("SELECT max(value) FROM mqtt_consumer GROUP BY topic", "more than 10000 topics"),
@@ -115,6 +117,7 @@ def shell(port: int, *args: str) -> str:
     return done.stdout + done.stderr
 
 
+@pytest.mark.ci
 def test_the_real_shell_and_a_client_library(cluster: Cluster) -> None:
     need("influx")
     library = pytest.importorskip("influxdb")
@@ -135,6 +138,7 @@ def test_the_real_shell_and_a_client_library(cluster: Cluster) -> None:
     assert "t,5,a,1\n" in shell(broker.port, *admin, "-execute", "CREATE DATABASE new\nuse new\nINSERT t,k=a value=1 5\nSELECT * FROM t")
 
 
+@pytest.mark.ci
 def test_readings_move_from_influxdb_with_its_shell(cluster: Cluster) -> None:
     # Debian's package has no influx_inspect, so the guide also has this way.
     start = midnight(90) * 1000

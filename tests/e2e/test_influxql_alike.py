@@ -80,12 +80,14 @@ def late_house(cluster: Cluster, reference: Http) -> Iterator[tuple[Pair, list[t
         yield (http, reference), periods, zone
 
 
+@pytest.mark.long
 def test_generated_queries_with_statistics_and_the_log(late_house: Any) -> None:
     pair, periods, zone = late_house
     queries = Queries(1, periods, zone, True, ["7m", "10m", "30m", "1h", "1h", "3h", "12h", "1d", "1d", "1w"])
     assert compare(pair, (queries.any() for _ in range(COUNT))) > COUNT / 2
 
 
+@pytest.mark.long
 def test_generated_queries_on_imported_years(cluster: Cluster, reference: Http) -> None:
     periods = [(ms - 4 * DAY, ms + 4 * DAY) for ms in find_changes("Europe/Berlin", range(400, 770))]
     readings = make_readings(periods, 40 * MINUTE)
@@ -97,6 +99,7 @@ def test_generated_queries_on_imported_years(cluster: Cluster, reference: Http) 
         assert compare((http, reference), (queries.any() for _ in range(COUNT))) > COUNT / 2
 
 
+@pytest.mark.ci
 def test_generated_queries_without_statistics(cluster: Cluster, reference: Http) -> None:
     broker = cluster.make(1)[0]
     with Http(broker.port) as http:
@@ -109,6 +112,7 @@ def test_generated_queries_without_statistics(cluster: Cluster, reference: Http)
         assert compare((http, reference), (queries.any() for _ in range(COUNT))) > COUNT / 2
 
 
+@pytest.mark.ci
 def test_queries_of_grafana_and_of_public_dashboards(late_house: Any) -> None:
     """A line names what Hearsay refuses in its query.  Each other query runs on each period, and for several topics."""
     pair, periods, zone = late_house

@@ -83,6 +83,7 @@ def make_query(dice: random.Random) -> str:
     )
 
 
+@pytest.mark.ci
 def test_generated_queries_get_the_answers_of_influxdb(cluster: Cluster, tmp_path: Path) -> None:
     dice, differences, with_rows = random.Random(1), [], 0
     [broker] = cluster.make(1, args=READINGS)
@@ -174,6 +175,7 @@ def test_a_clause_without_effect_gets_a_warning(broker: Broker) -> None:
         assert not warning(http, "SELECT n::integer, x::float FROM m")
 
 
+@pytest.mark.both_engines
 def test_points_in_the_log_alone_have_their_own_times_and_replace_each_other(broker: Broker) -> None:
     with Http(broker.port) as http:
         write(http, ["m,k=a x=1,y=2i 1000000\n", 'm,k=a x=3,s="on" 1000000\n', "m,k=b x=5 2000000\n"])

@@ -87,6 +87,7 @@ def echo_flow(version):
              "topic": f"{root}/out", "qos": "2", "retain": "false", "wires": []}]
 
 
+@pytest.mark.long
 def test_node_red(node_red, cluster, tmp_path):
     # Broken if Node-RED, with MQTT 3.1.1 or 5.0, cannot log in, receive, publish or leave its will.
     assert hearsay("init", cwd=tmp_path).returncode == 0

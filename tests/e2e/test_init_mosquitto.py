@@ -51,6 +51,7 @@ def check_differences(old, new, intended):
     assert not [reason for reason, explains in intended.items() if not any(map(explains, old - new))]
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")
 @pytest.mark.parametrize("name", SETUPS)
 def test_both_brokers_serve_the_same(name, cluster, tmp_path, certificates, monkeypatch):

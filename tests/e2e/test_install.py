@@ -82,6 +82,7 @@ def place(tmp_path_factory):
     return Place(tmp_path_factory.mktemp("installed"))
 
 
+@pytest.mark.ci
 def test_what_is_installed(place, tmp_path):
     # Broken if DESTDIR or prefix do not lead, if a file is missing or left behind.
     found = sorted(os.path.relpath(os.path.join(top, f), place.prefix)
@@ -104,6 +105,7 @@ def test_what_is_installed(place, tmp_path):
     assert not [f for _, _, files in os.walk(f"{tmp_path}/root") for f in files]
 
 
+@pytest.mark.ci
 def test_a_program_of_version_0_1_runs(place, broker, tmp_path):
     # Broken if the library has another soname, lacks a function of 0.1.0, or no longer fits that version's header.
     for path in "include/hearsay.h", "include/hearsay.symbols", "examples/publish.c":
@@ -122,6 +124,7 @@ def symbols(*command):
     return {line.split()[-1] for line in run(*command).splitlines() if line.strip()}
 
 
+@pytest.mark.ci
 def test_the_names_it_shows(place):
     # Broken if a name is shown that is not promised, or one that is promised is not.
     with open(os.path.join(ROOT, "include", "hearsay.symbols")) as f:
@@ -135,6 +138,7 @@ def test_the_names_it_shows(place):
     assert {s for s in symbols("nm", "-g", "--defined-only", a) if ":" not in s} == set(promised)
 
 
+@pytest.mark.long
 def test_a_guest_in_the_process(place):
     # Broken if it could end the process or touch its signals, or keeps anything that two
     # handles would share.
@@ -146,6 +150,7 @@ def test_a_guest_in_the_process(place):
     assert not kept, f"writable data: {kept}"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("static", [False, True], ids=["shared", "static"])
 def test_a_program_in_c(place, broker, static):
     # Broken if the header is not C99, or the library lacks something that it needs.
@@ -159,6 +164,7 @@ def test_a_program_in_c(place, broker, static):
     assert set(re.findall(r"^\s+(lib\w+)", linked, re.M)) == {"libc"} | ({"libhearsay"} if not static else set())
 
 
+@pytest.mark.ci
 def test_a_program_speaks_tls(place, cluster):
     # Broken if a program that is linked with libc alone needs more than the address to speak TLS.
     keys = os.path.join(cluster.folder, "keys")
@@ -170,6 +176,7 @@ def test_a_program_speaks_tls(place, cluster):
     assert said.endswith(", on 1 disk\n")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("static", [False, True], ids=["shared", "static"])
 def test_a_program_in_cxx(place, broker, static):
     # Broken if the header is not C++, or its names are mangled.
@@ -180,6 +187,7 @@ def test_a_program_in_cxx(place, broker, static):
     assert run(program, f"127.0.0.1:{broker.port}", env=place.env) == "from C++\n"
 
 
+@pytest.mark.ci
 def test_following_with_a_kept_cursor(place, three, tmp_path):
     # Broken if a message is lost or repeated between two runs, at two brokers.
     follow = place.build(["cc", "-std=c99"], os.path.join(ROOT, "examples", "follow.c"), "follow")
@@ -211,6 +219,7 @@ def test_following_with_a_kept_cursor(place, three, tmp_path):
     follows(b, ["stocks/y two\n"])
 
 
+@pytest.mark.long
 def test_a_worker_of_a_group(place, broker):
     # Broken if a worker in C gets no messages, or what it does with them does not reach the group.
     worker = place.build(["cc", "-std=c99"], os.path.join(ROOT, "examples", "worker.c"), "worker")

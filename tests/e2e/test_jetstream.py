@@ -20,7 +20,7 @@ from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
 from cursors import Cursor, strange
 from jetstream import LINES, by_topic, publish_lines
 
-pytestmark = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)]
 
 
 @pytest.fixture(scope="module")

@@ -18,7 +18,7 @@ sys.path.append(os.path.join(ROOT, "tests", "chaos"))
 import check  # noqa: E402
 import records  # noqa: E402
 
-pytestmark = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)]
 STREAMS, TOPICS = 2, 6
 
 

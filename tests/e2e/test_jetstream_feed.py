@@ -13,7 +13,11 @@ from jetstream import Meddler, broker_of, by_topic, publish_lines, serve
 from ranges import read_range
 from retention import ruled
 
-pytestmark = [pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING), pytest.mark.loopback_only]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING),
+    pytest.mark.loopback_only,
+]
 RETAIN = {"Hearsay-Retain": "1"}
 
 

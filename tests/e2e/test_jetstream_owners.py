@@ -1,9 +1,12 @@
 """With engine = jetstream, too, another user cannot disconnect an MQTT client by using its id."""
+import pytest
+
 from jetstream import broker_of, needs_nats, serve
 from owned_sessions import NEW, REFUSED, Device, secret, visit
 from users import digest
 
 
+@pytest.mark.long
 @needs_nats
 def test_only_its_own_user_takes_over_a_client(cluster, tmp_path):
     # Broken if another user, at the same broker or another, could end a client's connection; or its own user could not.

@@ -42,6 +42,7 @@ def test_the_embedded_engine_names_what_is_not_for_it(tmp_path):
         assert done.returncode == 1 and words in done.stderr, (text, done.stderr)
 
 
+@pytest.mark.long
 def test_a_build_without_libnats(tmp_path):
     # Only one file differs; it is linked before the archives, of which the linker takes what is still missing.
     rules = ("include Makefile\n"
@@ -62,6 +63,7 @@ def test_the_embedded_engine_does_not_load_libnats(broker):
     assert os.path.basename(BIN) in maps and "libnats" not in maps
 
 
+@pytest.mark.long
 @needs_nats
 def test_wrong_options(tmp_path):
     assert check_config(tmp_path, "engine = jetstream\nnats = nats://a:1, tls://u:p@b, [::1]:2\nnats = c\n").returncode == 0
@@ -75,6 +77,7 @@ def test_wrong_options(tmp_path):
         assert done.returncode == 1 and words in done.stderr and "hunter2" not in done.stderr, (text, done.stderr)
 
 
+@pytest.mark.long
 @needs_nats
 def test_a_share_of_the_file_system(tmp_path):
     # Broken if a share becomes a stream's limit in bytes.
@@ -85,6 +88,7 @@ def test_a_share_of_the_file_system(tmp_path):
 # ---- reaching the servers
 
 
+@pytest.mark.long
 @needs_nats
 def test_no_server_is_reachable(cluster):
     servers = serve(cluster, start=False)
@@ -117,6 +121,7 @@ def test_no_server_is_reachable(cluster):
     sub.close()
 
 
+@pytest.mark.long
 @needs_nats
 def test_what_a_broker_missed_is_read_from_the_stream(cluster):
     servers = serve(cluster)
@@ -135,6 +140,7 @@ def test_what_a_broker_missed_is_read_from_the_stream(cluster):
     sub.close()
 
 
+@pytest.mark.long
 @needs_nats
 def test_user_password_and_permissions(cluster):
     calls = ", ".join(f'"$JS.API.{call}.*"' for call in ("STREAM.INFO", "STREAM.CREATE", "STREAM.MSG.GET", "DIRECT.GET"))
@@ -180,6 +186,7 @@ class NKey:
             ["openssl", "pkeyutl", "-sign", "-rawin", "-keyform", "DER", "-inkey", self.file, "-in", self.file + ".text"]))
 
 
+@pytest.mark.long
 @needs_nats
 def test_a_credentials_file(cluster, tmp_path):
     operator, system, account, user, stranger = (NKey(cluster.folder, kind, f"key{i}") for i, kind in enumerate("OAAUU"))
@@ -204,6 +211,7 @@ def test_a_credentials_file(cluster, tmp_path):
     b.publish("a", "x")
 
 
+@pytest.mark.long
 @needs_nats
 def test_tls(cluster):
     for name in ("ours", "theirs"):
@@ -228,6 +236,7 @@ def test_tls(cluster):
 # ---- the streams
 
 
+@pytest.mark.long
 @needs_nats
 def test_foreign_streams_are_named_and_never_changed(cluster):
     servers = serve(cluster)
@@ -254,6 +263,7 @@ def test_foreign_streams_are_named_and_never_changed(cluster):
     good.wait_ready(30)
 
 
+@pytest.mark.long
 @needs_nats
 def test_a_stream_that_was_deleted_is_a_new_one(cluster):
     servers = serve(cluster)
@@ -273,6 +283,7 @@ def test_a_stream_that_was_deleted_is_a_new_one(cluster):
     sub.close()
 
 
+@pytest.mark.long
 @needs_nats
 @pytest.mark.parametrize("limit", [("--retention", "1s"), ("--retention-bytes", "100K")])
 def test_retention_leaves_the_newest_and_the_retained_message(cluster, limit):
@@ -308,6 +319,7 @@ def test_retention_leaves_the_newest_and_the_retained_message(cluster, limit):
     assert (b.http("GET", "/topics").status, b.http("GET", "/latest/door").status) == (200, 404)
 
 
+@pytest.mark.long
 @needs_nats
 def test_a_full_server(cluster):
     b = broker_of(cluster, *serve(cluster, jetstream="max_file_store: 2MB").options(), "--retention", "0")
@@ -317,6 +329,7 @@ def test_a_full_server(cluster):
     assert [m["id"] for m in b.read_all()] == [a.json()["id"] for a in answers if a.status == 201] != []
 
 
+@pytest.mark.long
 @needs_nats
 def test_an_account_that_is_nearly_full(cluster):
     servers = serve(cluster, settings="accounts { A: { jetstream: { max_file: 100MB }, users: [{user: u, password: p}] } }")
@@ -328,6 +341,7 @@ def test_an_account_that_is_nearly_full(cluster):
 # ---- users and rules of the file
 
 
+@pytest.mark.long
 @needs_nats
 def test_users_come_from_the_file(cluster, tmp_path):
     def user(name, secret, *lines):
@@ -370,6 +384,7 @@ def test_users_come_from_the_file(cluster, tmp_path):
 # ---- what "acknowledged" means
 
 
+@pytest.mark.long
 @needs_nats
 def test_what_acknowledged_means(cluster):
     class Varz(http.server.BaseHTTPRequestHandler):
@@ -402,6 +417,7 @@ def test_what_acknowledged_means(cluster):
         wait_for(lambda: words in b.cluster()["engine"]["acknowledged"], 20, words)
 
 
+@pytest.mark.long
 def test_a_password_file_closes_the_broker_from_its_start(cluster, tmp_path):
     (tmp_path / "password").write_text("a secret\n")
     servers = serve(cluster, start=False)

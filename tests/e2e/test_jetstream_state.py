@@ -1,6 +1,6 @@
 """Broken if, with engine = jetstream, a fault of brokers or servers loses a session, a will or the users.
 
-What sessions and users do without faults is tested with both engines: see both_engines.txt."""
+What sessions and users do without faults is tested with both engines: see the marker `both_engines`."""
 import base64
 import json
 import random
@@ -19,7 +19,7 @@ from mqtt import Wire, packet, subscribe, text
 from owned_sessions import NEW, PING, RESUMED, Device, visit
 from users import basic, digest
 
-pytestmark = needs_nats
+pytestmark = [pytest.mark.long, needs_nats]
 CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"
 PUBACK, PUBREC, PUBREL, PUBCOMP = 0x40, 0x50, 0x62, 0x70
 SESSION_WRITE, MESSAGE_WRITE = b"HPUB hearsay.hearsay.clients.session.", b"HPUB hearsay.hearsay.log."

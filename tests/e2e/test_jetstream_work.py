@@ -1,6 +1,6 @@
 """Work groups, delays, shares, bridges and hooks with engine = jetstream, whose brokers store nothing.
 
-both_engines.txt lists the tests of their calls and answers. This file has the faults and limits of the engine."""
+The tests of their calls and answers are marked `both_engines`. This file has the faults and limits of the engine."""
 import collections
 import contextlib
 import json
@@ -17,7 +17,11 @@ from hooks import hook, write
 from jetstream import RECOVERY_S, Worker
 from mqtt import Client, Wire, packet, subscribe, text
 
-pytestmark = [pytest.mark.loopback_only, pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.loopback_only,
+    pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING),
+]
 SHARE = b"$share/s/t/#"
 RECORDS = "hearsay-hearsay-records"
 

@@ -155,6 +155,7 @@ class Journey:
         assert not self.second.run("find /var/lib/hearsay -name ca.key -o -name '*admin.secret'")
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("haproxy", path="/usr/sbin"), reason="there is no haproxy")
 @pytest.mark.parametrize("order", [
     pytest.param(("move_from_mosquitto", "copy_retained_messages", "add_tls", "add_second_broker"), id="tls_first"),

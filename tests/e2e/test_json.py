@@ -155,6 +155,7 @@ def test_bytes_and_escapes(broker):
     assert one["body"] == "\0\U0001d11e/"
 
 
+@pytest.mark.ci
 def test_the_largest_message(broker):
     # Broken if a large message with every byte escaped is refused, or one that is too long not told.
     text = b'{"type":"publish","topic":"l","ack":true,"message":"' + b"\\u0001" * (5 << 20) + b'"}'

@@ -45,6 +45,8 @@ def worker(broker):
         yield one
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 def test_a_worker_needs_nothing_but_a_socket(broker, worker):
     # Broken if a JSON client could not take, finish, refuse or keep messages, or see its group.
     assert worker.ask("group", topic="t/#")["new"] is False
@@ -75,6 +77,7 @@ def test_a_worker_needs_nothing_but_a_socket(broker, worker):
     assert sorted(m["message"] for m in got) == ["y", long] and all(m["attempt"] == 1 for m in got)
 
 
+@pytest.mark.both_engines
 def test_answers_keep_their_order(broker, worker):
     # Broken if a call of a work group overtook a publish, or if a take that waits held up what was sent behind it.
     lines = []
@@ -116,6 +119,7 @@ def test_a_worker_may_ask_for_more_before_it_is_answered(broker, worker):
     assert worker.json_line()["settled"] == 1 and worker.json_line()["messages"] == []
 
 
+@pytest.mark.both_engines
 def test_a_worker_that_disconnects_leaves_its_messages_to_others(broker, worker):
     # Broken if messages waited for the end of a lease of an hour, or went to a worker that is gone.
     assert worker.ask("group", lease="1h")["new"] is False
@@ -129,6 +133,7 @@ def test_a_worker_that_disconnects_leaves_its_messages_to_others(broker, worker)
     assert again["attempt"] >= 2 and time.monotonic() - began < 5
 
 
+@pytest.mark.both_engines
 def test_a_worker_hears_that_its_group_was_removed(broker, worker):
     # Broken if workers waited for messages of a group that is gone.
     worker.tell("take", wait=60)
@@ -162,6 +167,7 @@ def test_wrong_calls_name_the_mistake(broker, worker):
     assert worker.take(wait=0) == []
 
 
+@pytest.mark.long
 def test_what_is_finished_while_the_broker_is_busy(cluster):
     # Broken if a worker that says that it is done got no answer, for ever, where publishes had to wait.
     _, shim, broker, _ = cluster.pair_on(Shim(cluster.folder))
@@ -183,6 +189,7 @@ def test_what_is_finished_while_the_broker_is_busy(cluster):
             b.end(30)
 
 
+@pytest.mark.long
 def test_who_leaves_has_failed_at_nothing_that_it_never_saw(broker):
     # Broken if messages were set aside, or lost an attempt, since a worker left while the broker still read them from the disk.
     for _ in range(5):

@@ -3,6 +3,8 @@ import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from cluster import free_ports, wait_for
 from peer import Peer
 from raw import Raw, request_bytes
@@ -89,6 +91,7 @@ def test_at_another_broker(three):
     assert bodies(b) == ["x"]
 
 
+@pytest.mark.both_engines
 def test_many_lines(broker):
     # Broken if a batch that failed half-way could not be repeated as it is.
     def post(path, text, **headers):

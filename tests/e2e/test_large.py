@@ -59,6 +59,7 @@ class Lines:
         return next(line for line in self.file if line.startswith(begin))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("make", [picture, text])
 def test_through_http(broker, make):
     # Broken if a camera's picture or a long list of devices is refused, cut or changed.
@@ -119,6 +120,7 @@ def test_a_lower_limit(cluster, tmp_path):
     assert answers(longer) == taken
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("make", [picture, text])
 def test_streams(broker, make):
     # Broken if whoever follows a topic live gets a long message cut, or the next one within it.
@@ -145,6 +147,7 @@ def as_json(name, body):
     return {name + "_base64": base64.b64encode(body).decode()}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("make", [picture, text, plain])
 def test_objects_and_lines(broker, make):
     # Broken if a program that speaks JSON can read a long message and not publish one.
@@ -165,6 +168,7 @@ def test_objects_and_lines(broker, make):
     print("longest turn", longest)
 
 
+@pytest.mark.ci
 def test_a_text_whose_escapes_are_too_long(broker):
     # Broken if whoever sends a text that JSON makes too long does not learn what to do, or loses what
     # comes behind it.
@@ -184,6 +188,7 @@ def test_a_text_whose_escapes_are_too_long(broker):
     assert broker.http("GET", "/latest/a").body == body.encode()
 
 
+@pytest.mark.ci
 def test_who_leaves_while_it_is_read(broker):
     # Broken if a client that is gone takes the broker with it.
     body = json.dumps({"type": "publish", "topic": "a", **as_json("message", picture())}).encode()
@@ -197,6 +202,7 @@ def test_who_leaves_while_it_is_read(broker):
     wait_for(lambda: broker.metric("conns_open") <= 1, what="them to be gone")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("path", [None, "/mqtt"])
 @pytest.mark.parametrize("qos", [0, 1, 2])
 def test_mqtt(broker, qos, path):
@@ -232,6 +238,7 @@ def test_commands(broker, tmp_path):
 # ---- between brokers -------------------------------------------------------
 
 
+@pytest.mark.long
 def test_every_broker_has_it(three):
     # Broken if a large message stays at the broker that took it, or comes late to one that was away.
     a, b, c = three.brokers
@@ -283,6 +290,7 @@ def test_what_one_interface_takes_every_other_one_gives(cluster, tmp_path):
     assert [body_of(json.loads(said)) for said in done.stdout.splitlines()] == bodies
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("commit", ["6f0c75f", "c33cfb6"])
 def test_beside_an_older_release(cluster, commit):
     # Broken if an upgrade broker by broker loses a large message, counts a copy that is none, or ends
@@ -309,6 +317,7 @@ def test_beside_an_older_release(cluster, commit):
     assert "do not reach" not in a.cli("status").stdout
 
 
+@pytest.mark.long
 def test_an_upgraded_broker_fetches_what_it_lacks(cluster):
     # Broken if a client is promised a copy that is but a digest, or if large messages that came during
     # an upgrade are missing on a broker until somebody asks for them.
@@ -336,6 +345,7 @@ def test_an_upgraded_broker_fetches_what_it_lacks(cluster):
     assert old.metric("batches_damaged_total") == old.metric("batches_mended_total") == 0
 
 
+@pytest.mark.long
 def test_an_upgraded_broker_learns_what_was_replaced(cluster, tmp_path):
     # Broken if a broker takes its healthy file for broken, since nobody has the pictures any more that it
     # has digests of; or if who reads during the upgrade is told that others are gone.
@@ -370,6 +380,7 @@ def test_an_upgraded_broker_learns_what_was_replaced(cluster, tmp_path):
     assert "broken" not in old.stderr()[said_before:] and "cannot be read" not in old.stderr()[said_before:]
 
 
+@pytest.mark.long
 def test_back_to_an_older_release(cluster):
     # Broken if a file with a large message cannot be read after it went from 6bad1acc back to 6f0c75f.
     body = picture()
@@ -386,6 +397,7 @@ def test_back_to_an_older_release(cluster):
     assert [body_of(m) for m in broker.read_all("x")] == [b"small", b"on", b"on"]
 
 
+@pytest.mark.long
 def test_live_topics(cluster, tmp_path):
     # Broken if what is not stored has another limit, or reaches the other brokers' clients cut.
     rules = tmp_path / "rules.conf"
@@ -403,6 +415,7 @@ def test_live_topics(cluster, tmp_path):
 # ---- memory ----------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_a_crowd(broker):
     # Broken if 100 clients that publish and 100 that read large messages at once take the machine's
     # memory, or if some of them, slower than the others, keep these from getting on.
@@ -434,6 +447,7 @@ def test_a_crowd(broker):
 # ---- topics of which the newest message counts -----------------------------
 
 
+@pytest.mark.long
 def test_pictures_that_are_replaced(cluster, tmp_path):
     # Broken if a camera fills the disk with pictures that nobody looks at again, or if what goes takes
     # the newest one, another topic or a peer's peace along.
@@ -491,6 +505,7 @@ def test_a_body_that_changes_on_the_way(broker):
     assert body_of(broker.read_all("peer/topic")[0]) == body
 
 
+@pytest.mark.long
 def test_a_link_that_breaks_half_way(cluster):
     # Broken if a transfer that was cut never begins again, or what came of it is taken for the whole.
     a, b = cluster.make(2, relays=True)
@@ -510,6 +525,7 @@ def test_a_link_that_breaks_half_way(cluster):
     assert [body_of(m) for m in b.read_all()] == [picture(MOST, i) for i in range(4)]
 
 
+@pytest.mark.long
 def test_a_link_that_never_lets_it_through(cluster):
     # Broken if a message that never gets through is sent for ever, and all behind it waits.
     a, b = cluster.make(2, relays=True)
@@ -529,6 +545,7 @@ def test_a_link_that_never_lets_it_through(cluster):
     wait_for(lambda: [body_of(m) for m in b.read_all("cam")] == [picture(MOST)], 60, "the large one")
 
 
+@pytest.mark.ci
 @runs_as_root
 def test_a_disk_that_is_too_small(small):
     # Broken if a large message that does not fit takes small ones along, or is acknowledged.
@@ -545,6 +562,7 @@ def test_a_disk_that_is_too_small(small):
     assert broker.read_all("x")
 
 
+@pytest.mark.ci
 @runs_as_root
 def test_a_peer_whose_disk_takes_small_ones_alone(cluster, small):
     # Broken if a large message that a disk has no room for is fetched for ever, keeps small ones
@@ -582,6 +600,7 @@ def has_picture(broker):
     return broker.http("GET", "/latest/cam").body == picture(MOST)
 
 
+@pytest.mark.long
 def test_links_that_break_while_a_joiner_gets_what_is_kept(cluster):
     # Broken if the newest message of a topic, which is no longer in the log, is lost with a link.
     a, b = cluster.make(2, relays=True, start=False, args=["--retention-bytes", "1M"])
@@ -597,6 +616,7 @@ def test_links_that_break_while_a_joiner_gets_what_is_kept(cluster):
     wait_for(lambda: has_picture(b), 30, "the picture")
 
 
+@pytest.mark.long
 @runs_as_root
 @pytest.mark.parametrize("killed", [False, True])
 def test_a_joiner_that_has_no_room_yet_for_what_is_kept(cluster, small, killed):
@@ -624,6 +644,7 @@ def test_a_joiner_that_has_no_room_yet_for_what_is_kept(cluster, small, killed):
     assert b.stderr().count("the disk works again") == 1, b.stderr()
 
 
+@pytest.mark.long
 @runs_as_root
 def test_a_picture_whose_digest_was_removed_comes_from_the_log_of_a_peer(cluster, small):
     # Broken if a broker that had no room for a retained message keeps the previous one for ever,
@@ -653,6 +674,7 @@ def test_a_picture_whose_digest_was_removed_comes_from_the_log_of_a_peer(cluster
     assert here["Hearsay-Origin"] == there["Hearsay-Origin"]
 
 
+@pytest.mark.long
 def test_a_joiner_that_is_killed_while_it_gets_what_is_kept(cluster):
     # Broken if retained messages of publishers that ended long ago are missing for ever at a broker
     # that was killed while it got them, and lacks nothing else.

@@ -3,9 +3,11 @@
 import json
 import select
 
+import pytest
+
 from cluster import free_ports, wait_for
-from raw import Raw, publish, request, request_bytes
 from disk import Shim
+from raw import Raw, publish, request, request_bytes
 
 
 def latest(broker, topic, headers=()):
@@ -33,6 +35,7 @@ def test_it_comes_as_it_was_sent(broker):
     assert (status, got) == (200, b"") and "content-type" not in headers
 
 
+@pytest.mark.both_engines
 def test_no_message_yet_and_then_on_from_there(broker):
     # Broken if who asks for the newest message and then follows its topic missed one between.
     status, headers, body = latest(broker, "t")
@@ -81,6 +84,7 @@ def test_every_broker_has_the_same(three):
     assert a.http("GET", "/latest/t").headers["Hearsay-Id"] in ids
 
 
+@pytest.mark.long
 def test_it_outlives_its_topic(cluster):
     # Broken if the state of a thing that seldom changes were gone with the history around it,
     # at a broker that was there or at one that never saw it.

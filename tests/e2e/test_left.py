@@ -98,6 +98,7 @@ def test_streams(broker):
             pass
 
 
+@pytest.mark.long
 def test_publishes_that_wait_for_copies(three):
     # Broken if only readers are looked after.
     three.brokers[1].pause()

@@ -1,29 +1,18 @@
-"""The lists that choose tests, and the table of ./test."""
+"""The markers that choose tests, and the table of ./test."""
 
-import glob
-import os
 import re
 import subprocess
 
 import pytest
 
-import levels
 import releases
 from cluster import ROOT
 from documents import source
 
 
-@pytest.mark.parametrize("name", ["ci.txt", "long.txt", "timed.txt", "both_engines.txt", "not_emulated.txt"])
-def test_each_line_of_a_list_names_a_test(name: str) -> None:
-    # Broken if a test that was renamed silently moves to another command, or no longer runs with both engines.
-    tests = [f"{os.path.basename(path)}::{test}" for path in glob.glob(f"{levels.HERE}/test_*.py")
-             for test in re.findall(r"^def (test_\w+)", source(path), re.M)]
-    assert not [line for line in levels.read_list(name) if not any(levels.matches(line.removeprefix("-"), test) for test in tests)]
-
-
 def test_a_test_may_not_use_what_its_command_does_not_install() -> None:
     # Broken if ./test could pass on a developer's machine and fail on a new one.
-    with pytest.raises(pytest.fail.Exception, match="name it in tests/e2e/ci.txt"):
+    with pytest.raises(pytest.fail.Exception, match="add @pytest.mark.ci"):
         releases.build(releases.PROGRAMS[-1])
 
 

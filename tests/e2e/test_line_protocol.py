@@ -22,6 +22,7 @@ def messages(broker):
     return [(m["topic"], m["body"], int(m["meta"]["time-ns"])) for m in broker.read_all("$influx/%23")]
 
 
+@pytest.mark.both_engines
 def test_each_line_becomes_a_message(cluster):
     [broker] = cluster.make(1, args=["--influx-drop-tags", "id"])
     write(broker, '%,unit=m/s,id=7,at=#\\ + a=1,b=-2i,c=T,d="x\\"\ny" -5\n# a comment\n\n', "db=a/b&rp=long")
@@ -37,6 +38,7 @@ def test_each_line_becomes_a_message(cluster):
     assert broker.read_all() == []
 
 
+@pytest.mark.both_engines
 def test_a_bad_request_stores_nothing(cluster):
     [broker] = cluster.make(1, args=["--max-message", "2M"])
     assert write(broker, "m v=1", "", status=400) == "database is required"

@@ -13,6 +13,8 @@ from influx import is_alike
 from line_protocol import OLD, start
 from rights import add_user, ask, start_closed
 
+pytestmark = pytest.mark.ci
+
 LINES = [
     r"plain v=1",
     r"types f=-1.5e3,g=.5,h=1.,i=-9223372036854775808i,j=9007199254740993i,b=T,c=false",

@@ -93,6 +93,7 @@ def send(broker, topic, body, *more):
     return int(status), json.loads(text)
 
 
+@pytest.mark.both_engines
 def test_a_receipt_says_that_nothing_is_stored(alone):
     # Broken if a client took a live publish for one that is on disk.
     status, receipt = send(alone, "ticks/a", "up")
@@ -108,6 +109,7 @@ def test_a_receipt_says_that_nothing_is_stored(alone):
     assert (ack["type"], ack["stored"], ack["ref"]) == ("ack", False, 7) and "id" not in ack
 
 
+@pytest.mark.both_engines
 def test_answers_keep_the_order_of_the_requests(alone):
     # Broken if a live receipt overtook that of a stored message published before it on the
     # same connection: clients count receipts.
@@ -141,6 +143,7 @@ def test_copies_of_what_is_not_stored(alone):
     assert first["code"] == "not_stored" and second["copies"] == 1
 
 
+@pytest.mark.both_engines
 def test_it_is_delivered_at_both_brokers(pair, listen):
     # Broken if a subscriber at another broker, whose own rules say nothing, did not get it, got
     # it twice, got it in another order, or had its cursor moved by it.
@@ -169,6 +172,7 @@ def test_it_is_delivered_at_both_brokers(pair, listen):
         assert [b.metric(name) for name in ("live_from_peers_total", "live_deliveries_total", "stamp")] == [20, 60, 0]
 
 
+@pytest.mark.long
 def test_nothing_is_in_the_file_and_a_restart_leaves_nothing(pair, listen):
     # Broken if a live message reached broker.db, its WAL, the list of topics or the newest messages.
     a, b = pair
@@ -193,6 +197,7 @@ def test_nothing_is_in_the_file_and_a_restart_leaves_nothing(pair, listen):
         assert broker.poll("ticks/#".replace("#", "%23"))[0] == []
 
 
+@pytest.mark.both_engines
 def test_a_long_poll_that_waits_gets_it_and_its_cursor_stays(alone):
     # Broken if a poll slept through a live message, or came back with another cursor, behind which
     # something that is stored would be skipped.
@@ -207,6 +212,7 @@ def test_a_long_poll_that_waits_gets_it_and_its_cursor_stays(alone):
     assert page["cursor"] == cursor and page["gaps"] == []
 
 
+@pytest.mark.both_engines
 def test_between_two_polls_of_one_connection_none_is_lost(alone):
     # Broken if who polls over one connection, as our command line does, lost what was published
     # while it was not waiting, or got it with other filters, or on another connection.
@@ -314,6 +320,7 @@ def test_who_reads_all_the_time_loses_nothing(alone):
     assert alone.metric("live_lost_total") == 0
 
 
+@pytest.mark.both_engines
 def test_the_command_line(pair):
     # Broken if `hearsay subscribe` lost live messages between its polls, or `hearsay publish` took
     # a receipt without an id for a failure.

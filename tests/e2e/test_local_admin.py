@@ -204,6 +204,7 @@ def test_local_admin(story):
     run_in_namespace(story)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("story", [an_earlier_broker, an_earlier_command])
 def test_local_admin_with_an_earlier_program(story):
     run_in_namespace(story, build(WITHOUT_SOCKET))

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from cluster import wait_for
 
 
@@ -80,6 +82,7 @@ def test_status_and_topics_agree_with_the_log(broker):
     wait_for(counts, 5, "the counts after a crash")
 
 
+@pytest.mark.long
 def test_the_lag_of_a_peer_that_is_behind(three):
     # Broken if nothing is written of what peers have, or if a peer that is behind looks level.
     a, b, c = three.brokers

@@ -61,6 +61,7 @@ def at(*brokers):
     return [f"127.0.0.1:{b.port}" for b in brokers]
 
 
+@pytest.mark.long
 def test_idle(programs, broker):
     # Broken if the descriptor is readable while there is nothing to do, or a poll that ended is
     # not followed by another: polls of 1 s, over 5 s.
@@ -70,6 +71,7 @@ def test_idle(programs, broker):
     assert got["longest_ms"] < 250, got
 
 
+@pytest.mark.long
 def test_idle_without_a_broker(programs, broker):
     # Broken if the end of a connection that waits for nothing leaves the descriptor readable, or
     # brokers that are gone are tried without a pause.
@@ -77,6 +79,7 @@ def test_idle_without_a_broker(programs, broker):
     assert 1 <= got["idle_calls"] < 60, got
 
 
+@pytest.mark.long
 def test_a_broker_is_killed(programs, three):
     # Broken if the descriptors do not tell of the failure, or of the broker that takes over.
     a, b, _ = three.brokers
@@ -86,6 +89,7 @@ def test_a_broker_is_killed(programs, three):
     assert got["longest_ms"] < 250, got
 
 
+@pytest.mark.long
 def test_a_broker_stands_still(programs, three):
     # Broken if a call waits for an answer, or nothing wakes the loop when none comes in time.
     a, b, _ = three.brokers
@@ -98,6 +102,7 @@ def test_a_broker_stands_still(programs, three):
     assert got["longest_ms"] < 250, got
 
 
+@pytest.mark.ci
 def test_a_machine_that_says_nothing(programs, broker):
     # Broken if connecting waits: nobody answers at the first address of the list.
     with socket.socket() as silent:
@@ -121,6 +126,7 @@ def test_a_machine_that_says_nothing(programs, broker):
     assert got["calls"] < 20000, got
 
 
+@pytest.mark.ci
 def test_example(programs, three):
     # Broken if the example loses a line or a message when its broker is killed in between.
     a, b, _ = three.brokers

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from peer import HEADS_FULL, Peer, Stream, message
 
 
@@ -18,6 +20,7 @@ def gap_after(broker, cursor, link):
     raise AssertionError(f"no gap came; it said:\n{broker.stderr()}")
 
 
+@pytest.mark.long
 def test_a_stream_that_never_came_has_no_origin(cluster):
     # Broken if a gap names a broker that does not exist, where nobody knows who published.
     broker = cluster.make(1, args=["--causal-wait", "1s"])[0]

@@ -67,6 +67,7 @@ def test_what_messages_are_told_with():
         assert all(re.search(rf"{name}\b", says) for name in letters + variables), command
 
 
+@pytest.mark.long
 def test_man_has_nothing_against_the_pages(tmp_path):
     # Broken if a page is cut, or shows roff instead of text.
     if not shutil.which("man"):
@@ -107,6 +108,7 @@ def complete(t, text, to):
     raise AssertionError(f"{text!r} did not become {to!r}")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_shell_completes(broker, tmp_path, shell):
     # Broken if nobody is helped, or a topic that a stranger named runs as a command.
@@ -154,6 +156,7 @@ def test_no_completion_ends_a_quote(broker, tmp_path):
         assert not re.search(r"(?<!\\)`", done.stdout), done
 
 
+@pytest.mark.ci
 def test_fish_completes(broker, tmp_path):
     # As above.
     if not shutil.which("fish"):

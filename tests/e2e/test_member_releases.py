@@ -9,7 +9,7 @@ from imports import KEEP, OLD, import_table, undo_id
 from mixed_cluster import RELEASE_0_4
 from releases import build
 
-pytestmark = pytest.mark.skipif(bool(JETSTREAM), reason="the engine jetstream has no members")
+pytestmark = [pytest.mark.ci, pytest.mark.skipif(bool(JETSTREAM), reason="the engine jetstream has no members")]
 
 
 def objection(broker):

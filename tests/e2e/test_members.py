@@ -325,12 +325,14 @@ def check_member(brokers, probe, member):
     on_all_paths(brokers, probe, check)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("member", [member for member in ROWS if member != "timeout"])
 def test_a_member_is_honoured_or_refused_by_name(brokers, probe, member):
     # Broken if a path ignores a member without a word.
     check_member(brokers, probe, member)
 
 
+@pytest.mark.long
 def test_the_timeout_is_honoured(brokers, probe):
     # Broken if a path waits for copies for the default time, whatever the publish says.
     check_member(brokers, probe, "timeout")

@@ -113,6 +113,7 @@ def test_what_is_watched_exists(cluster, tmp_path):
     assert told == asked, told ^ asked
 
 
+@pytest.mark.long
 @needs_prometheus
 @pytest.mark.skipif(SLOW, reason="no broker takes part")
 def test_alarms_go_off(tmp_path):
@@ -133,6 +134,7 @@ def test_alarms_go_off(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.long
 @needs_prometheus
 def test_panels_show_something(three, tmp_path):
     # Broken if Prometheus cannot read a broker, or a panel of the dashboard stays empty.

@@ -20,6 +20,7 @@ def run_import(broker, *args):
     return done.returncode, done.stderr
 
 
+@pytest.mark.long
 def test_retained_messages_are_imported(broker, tmp_path):
     # Broken if somebody who moves to Hearsay lost the states of devices, or got old ones in the place of new ones.
     with Mosquitto(tmp_path, "allow_anonymous true") as old:
@@ -93,6 +94,7 @@ def test_an_import_that_fails_says_why(broker, tmp_path):
     assert code == 2 and "port" in said
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", ["mqttv311", "mqttv50"])
 def test_a_bridge_in_both_directions(three, tmp_path, version):
     # Broken if a message went round between the brokers, or one did not cross the bridge.

@@ -32,6 +32,7 @@ def test_mosquitto_clients(broker):
     assert [m["body"] for m in broker.poll("a/b")[0]] == ["0", "1", "2"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", [V311, V5])
 @pytest.mark.parametrize("qos", [0, 1, 2])
 def test_many_messages_come_once_and_in_order(broker, version, qos):

@@ -63,6 +63,7 @@ def received(wire, version):
     return came
 
 
+@pytest.mark.both_engines
 @pytest.mark.order_across_topics
 @pytest.mark.parametrize("root", [b"live", b"log"])
 @pytest.mark.parametrize("seed", range(1, 9))

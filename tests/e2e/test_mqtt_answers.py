@@ -1,8 +1,11 @@
 """Requests whose answers have a topic each."""
+import pytest
+
 import cluster as harness
 from mqtt import Client, properties
 
 
+@pytest.mark.long
 def test_topics_of_answers_disappear(cluster):
     # Broken if a broker whose clients have a topic for each answer needed more memory with every request.
     broker = cluster.make(1, args=["--retention", "2s"])[0]

@@ -132,6 +132,7 @@ def payloads(client, topic):
     return [int(line.split()[1]) for line in client.lines if line.startswith(topic + " ")]
 
 
+@pytest.mark.ci
 def test_each_qos_retained_messages_and_wills(world):
     # Broken if a program that works with other brokers did not with this one.
     world.wait_acknowledged(world.publish("kept", 1, 1, 1))
@@ -149,6 +150,7 @@ def test_each_qos_retained_messages_and_wills(world):
             *(f"{name}/qos{qos} {i} {qos} 0" for qos in range(3) for i in range(20))]
 
 
+@pytest.mark.long
 def test_the_broker_is_killed_amid_thousands_of_messages(world):
     # Broken if a client lost a message with QoS 1 or 2, or got one with QoS 2 twice, since the broker died.
     world.tell("kept", **{"Hearsay-Retain": "1"})

@@ -9,6 +9,8 @@ import cluster as harness
 from mqtt import Wire, packet, text
 from tables import check_shown_by, read_table
 
+pytestmark = pytest.mark.both_engines
+
 MQTT = os.path.join(harness.ROOT, "tests", "mqtt")
 
 

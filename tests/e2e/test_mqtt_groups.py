@@ -1,4 +1,6 @@
 """MQTT clients as the workers of a group: docs/reference/WORK.md."""
+import pytest
+
 import cluster as harness
 from groups import make, show, worker
 from mqtt import V311, Client, packet, text
@@ -22,6 +24,7 @@ def ping(w):
     assert w.read() == (0xD0, b"")
 
 
+@pytest.mark.both_engines
 def test_mqtt_clients_are_workers(broker):
     # Broken if an MQTT client missed its work, lost it by an error, or kept it from others when it had left.
     make(broker, attempts=3, retry="0s")
@@ -51,6 +54,7 @@ def test_mqtt_clients_are_workers(broker):
     harness.wait_for(lambda: show(broker)["backlog"] == 0, what="an empty group")
 
 
+@pytest.mark.long
 def test_a_worker_of_version_3_with_a_session(broker):
     # Broken if a client got again what it had done, since its session or its broker went on, or if the end of the group
     # was the end of its messages.
@@ -70,6 +74,7 @@ def test_a_worker_of_version_3_with_a_session(broker):
         harness.wait_for(lambda: broker.publish("t/a", "y") and not a.got.empty(), what="a message without a group")
 
 
+@pytest.mark.long
 def test_one_client_works_for_several_groups(broker):
     # Broken if a client got work of one group alone, or if work that it cannot take any more was lost to others.
     for name in "g", "h":
@@ -95,6 +100,7 @@ def test_one_client_works_for_several_groups(broker):
             harness.wait_for(lambda: show(broker, name).get("backlog") == 0, what="an empty group")
 
 
+@pytest.mark.both_engines
 def test_a_worker_loses_its_right(broker):
     # Broken if a client whose user may not read the topics any more gets them for its old session.
     make(broker)
@@ -114,6 +120,7 @@ def test_a_worker_loses_its_right(broker):
         assert old.got.empty()
 
 
+@pytest.mark.both_engines
 def test_other_shares_are_as_before(broker):
     # Broken if a group took messages from a shared subscription that only has its name, or that was there before.
     with Client(broker) as older, Client(broker) as other:

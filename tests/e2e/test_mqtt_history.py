@@ -83,6 +83,7 @@ def test_nonsense_is_refused(broker):
         assert w.read() == (0x90, b"\0\1\x80")
 
 
+@pytest.mark.both_engines
 def test_a_client_goes_on_in_the_middle(broker):
     # Broken if a client that lost its connection missed the rest of its history, or got all of it again.
     for i in range(6):
@@ -103,6 +104,7 @@ def test_a_client_goes_on_in_the_middle(broker):
         assert bodies(w, 1) == ["7"]
 
 
+@pytest.mark.both_engines
 def test_history_goes_on_elsewhere(three):
     # Broken if a client whose broker restarted, or that came to another one, missed the rest of its history.
     a, b, _ = three.brokers
@@ -150,6 +152,7 @@ def test_history_goes_on_when_its_broker_dies(three, count):
 # ---- the last messages ----
 
 
+@pytest.mark.both_engines
 @pytest.mark.parametrize("count,want", [(1, "RS3"), (3, "R2S3"), (99, "R12S3")])
 def test_the_last_messages(broker, count, want):
     # Broken if $last counted other topics, lost an older retained message, or sent a newer one twice.
@@ -170,6 +173,7 @@ def test_the_last_messages(broker, count, want):
             assert w.read() == (0x90, b"\0\1\x80")
 
 
+@pytest.mark.both_engines
 def test_each_filter_has_its_last_messages(broker):
     # Broken if the filters of one packet shared a count, or if QoS 0 messages that wait for their commit did not count.
     for i in range(100):
@@ -182,6 +186,7 @@ def test_each_filter_has_its_last_messages(broker):
         assert [w.read()[1][2:] for _ in range(5)] == [b"a96", b"a98", b"b97", b"b99", b"none!"]
 
 
+@pytest.mark.both_engines
 @pytest.mark.parametrize("moves", [False, True])
 def test_the_last_messages_wait_for_their_client(cluster, moves):
     # Broken if a client that left before the search lost its last messages, or those that were published since.

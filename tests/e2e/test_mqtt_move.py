@@ -11,6 +11,7 @@ from mqtt import Client, Wire, packet, properties, subscribe, text
 PING, PONG = packet(0xC0), (0xD0, b"")
 
 
+@pytest.mark.both_engines
 def test_a_client_goes_on_at_another_broker(three):
     # Broken if a client that changes its broker missed messages, got one twice, or had to subscribe again.
     a, b, c = three.brokers
@@ -39,6 +40,7 @@ def test_a_client_goes_on_at_another_broker(three):
             assert w.read() == PONG
 
 
+@pytest.mark.both_engines
 def test_the_old_connection_is_closed(three):
     # Broken if a client had two connections, or if "offline" overwrote "online" at some broker.
     a, b, _ = three.brokers
@@ -59,6 +61,7 @@ def test_the_old_connection_is_closed(three):
                 assert [m["body"] for m in broker.poll("state")[0]] == ["online", "offline", "online"]
 
 
+@pytest.mark.both_engines
 def test_what_is_in_flight_goes_along(three):
     # Broken if a client got a message with QoS 2 under another identifier, or if its own was stored twice.
     a, b, _ = three.brokers
@@ -102,6 +105,7 @@ def test_thousands_of_filters_go_along(three):
         assert [body[2:2 + body[1]] for body in got] == [b"f/1/0", b"f/1/999", b"f/1/1000", b"f/1/2499", b"f/1/9"]
 
 
+@pytest.mark.both_engines
 def test_a_clean_start_ends_the_session_everywhere(three):
     # Broken if a client got back a session that it had ended at another broker.
     a, b, _ = three.brokers
@@ -136,6 +140,7 @@ def test_mosquitto_goes_on_at_another_broker(three):
     assert listen(b, 3).communicate(timeout=30)[0] == "0\n1\n2\n"
 
 
+@pytest.mark.long
 def test_clients_that_return_at_once():
     # Broken if one of many clients that return after a fault missed a message, got one twice, or had to subscribe again.
     done = subprocess.run([harness.ROOT + "/bench/sessions", "--clients", "300", "return", "elsewhere", "died"],
@@ -168,6 +173,7 @@ def test_a_session_survives_the_restart_of_both_brokers(three):
         assert w.read()[1][-1:] == b"2"
 
 
+@pytest.mark.both_engines
 def test_a_client_goes_on_when_its_broker_dies(three):
     # Broken if the death of a broker cost its clients their subscriptions, or messages that they had not acknowledged.
     a, b, c = three.brokers
@@ -231,6 +237,7 @@ def test_a_client_of_a_lost_disk_misses_nothing(cluster):
         assert w.read()[1][-6:] == b"missed"
 
 
+@pytest.mark.long
 def test_of_two_connections_one_stays_after_a_cut(cluster):
     # Broken if a client that connected on both sides of a network cut stayed there twice.
     a, b = cluster.make(2, relays=True)
@@ -266,6 +273,7 @@ def connect_with_will(broker, client):
     return w
 
 
+@pytest.mark.long
 def test_the_will_of_a_dead_broker_s_client(three):
     # Broken if a device that died with its broker was shown as online until that broker came back.
     a, b, c = three.brokers
@@ -305,6 +313,7 @@ def states(broker):
     return [m["body"] for m in broker.poll("state")[0]]
 
 
+@pytest.mark.long
 def test_a_cut_does_not_leave_clients_offline(cluster):
     # Broken if a device was shown as offline after a network cut, though it was connected all the time, or if what it
     # had said with QoS 2 was said again with its identifier, so that the next message with that one was dropped.
@@ -360,6 +369,8 @@ def test_a_will_that_comes_after_a_cut(cluster):
         assert w.read() == PONG
 
 
+@pytest.mark.long
+@pytest.mark.both_engines
 @pytest.mark.parametrize("where", ["same", "restarted", "other"])
 def test_retained_messages_in_flight_outlast_the_log(cluster, where):
     # Broken if a device that lost its connection just after SUBSCRIBE never got a setting that is older than the retention.

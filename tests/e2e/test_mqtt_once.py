@@ -1,13 +1,16 @@
 """QoS 2 when a broker of a cluster is killed: clients go on at another one, and each message comes once."""
 import struct
 
-import cluster as harness
 import paho.mqtt.client as paho
+import pytest
+
+import cluster as harness
 from mqtt import Client, Wire, packet, subscribe, text
 
 MINE = text(b"v") + struct.pack("!H", 7) + b"mine"
 
 
+@pytest.mark.both_engines
 def test_a_handshake_goes_on_at_another_broker(three):
     # Broken if the death of a broker repeated a message with QoS 2 to a client or from one, or lost what PUBREL releases.
     a, b, _ = three.brokers
@@ -35,6 +38,7 @@ def test_a_handshake_goes_on_at_another_broker(three):
     assert [m["body"] for m in b.poll("v")[0]] == ["mine", "mine"]
 
 
+@pytest.mark.both_engines
 def test_a_publish_whose_answer_was_lost(three):
     # Broken if a message was stored twice since its client never got PUBREC from the broker that died, or a new one not at all.
     a, b, _ = three.brokers
@@ -102,6 +106,7 @@ class Roamer:
         self.paho.loop_stop()
 
 
+@pytest.mark.long
 def test_killed_in_the_middle_of_handshakes(three):
     # Broken if a message with QoS 2 came twice, or not at all, though its broker was killed.
     reader, writer, sent = Roamer("reader"), Roamer("writer"), 0

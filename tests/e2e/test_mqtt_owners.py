@@ -81,6 +81,7 @@ def pair(request, tmp_path_factory):
     assert not problems, "\n".join(problems)
 
 
+@pytest.mark.both_engines
 def test_a_stored_session_is_its_owners_alone(pair):
     # Broken if another user could end a session, or take the messages that wait for it.
     here, there = pair
@@ -126,6 +127,7 @@ def test_a_connected_administrator_is_not_taken_over(pair):
     assert visit(here, "stuck", "other") == NEW
 
 
+@pytest.mark.both_engines
 def test_the_sessions_of_a_removed_user(pair):
     # Broken if a removed user blocked its client ids, or if a user who was added again lost its sessions.
     here, there = pair
@@ -139,6 +141,7 @@ def test_the_sessions_of_a_removed_user(pair):
     assert_whole(there, "guest-2", "guest")
 
 
+@pytest.mark.both_engines
 def test_a_session_gets_only_what_its_user_may_still_read(pair):
     # Broken if messages that were in flight or waiting still reached a user who has lost the right to read them.
     here, there = pair
@@ -211,6 +214,7 @@ def test_refused_clients_do_not_fill_the_log(cluster):
     assert 1 <= broker.stderr().count("that client id belongs to") < 10
 
 
+@pytest.mark.ci
 def test_a_session_of_an_older_file_goes_to_the_first_user(cluster):
     # Broken if an upgrade cost a device its session, or left that session without an owner for ever.
     broker = Versioned(build("6bad1acc"), cluster.folder, free_ports(1)[0])
@@ -224,6 +228,7 @@ def test_a_session_of_an_older_file_goes_to_the_first_user(cluster):
     assert_refuses_strangers(broker.start(), "older")
 
 
+@pytest.mark.ci
 def test_sessions_move_to_and_from_an_older_broker(cluster):
     # Broken if the owner in TAKE or GIVE ended the link to a broker that does not know it, or lost a session.
     ports = free_ports(2)

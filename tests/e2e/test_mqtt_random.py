@@ -9,6 +9,8 @@ import pytest
 
 from mqtt import packet, text
 
+pytestmark = pytest.mark.long
+
 TOPICS = [b"a", b"a/b", b"b", b"$x/y", b"a/b/c"]
 FILTERS = TOPICS + [b"#", b"+", b"a/#", b"+/b", b"$share/g/a/#", b"$share/g/+", b"$share/h/a"]
 SECONDS = 3

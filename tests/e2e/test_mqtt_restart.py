@@ -20,6 +20,7 @@ def restart(broker):
     broker.start()
 
 
+@pytest.mark.both_engines
 def test_what_was_not_acknowledged_comes_again(broker):
     # Broken if a kill -9 cost a client its filters, its place, or what was in flight to it.
     with Wire(broker) as w:
@@ -44,6 +45,7 @@ def test_what_was_not_acknowledged_comes_again(broker):
         assert w.connect(b"me", clean=False) == (0, 0)
 
 
+@pytest.mark.both_engines
 def test_qos_2_to_a_client_is_once(broker):
     # Broken if a client got a message under another identifier after a kill -9, or again after PUBREL.
     with Wire(broker) as w:
@@ -67,6 +69,7 @@ def test_qos_2_to_a_client_is_once(broker):
         assert w.read() == PONG
 
 
+@pytest.mark.both_engines
 def test_qos_2_from_a_client_is_once(broker):
     # Broken if a message that was stored just before a kill -9 was stored again, or one with the same identifier
     # that follows it was taken for it.
@@ -110,6 +113,7 @@ def test_a_session_that_is_to_end_with_its_connection(broker):
         assert w.read() == PONG
 
 
+@pytest.mark.both_engines
 def test_a_session_that_its_client_ends(broker):
     # Broken if a client that gave up its session found it again, since the broker died soon after.
     with Wire(broker) as w:
@@ -124,6 +128,7 @@ def test_a_session_that_its_client_ends(broker):
         assert w.connect(b"me", version=5, clean=False) == (0, 0)
 
 
+@pytest.mark.long
 def test_wills_of_clients_that_do_not_come_back(broker):
     # Broken if a device that died together with the broker was shown as online for ever.
     will = dict(topic="state", payload="offline", qos=1, retain=True)
@@ -158,6 +163,7 @@ def test_a_share_goes_on(broker):
         assert {w.read()[1][-1:] for _ in "12"} == {b"1", b"2"}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("qos", [1, 2])
 def test_thousands_across_a_kill(broker, qos):
     # Broken if QoS 1 lost a message, or if QoS 2 lost or repeated one, or changed their order.  test_mqtt_clients.py
@@ -189,6 +195,7 @@ def test_thousands_across_a_kill(broker, qos):
         assert got == list(range(count))
 
 
+@pytest.mark.both_engines
 def test_a_full_window_is_sent_again(cluster):
     # Broken if a client that comes back with all it may have unacknowledged never got anything again.
     broker = cluster.make(1, args=["--mqtt-in-flight", "3"])[0]

@@ -100,6 +100,7 @@ def test_a_state_never_comes_behind_a_later_one(broker):
     assert last
 
 
+@pytest.mark.ci
 def test_who_subscribes_amid_a_change_is_told_of_it(three):
     # Broken if a light that was switched at another broker stayed as it was for who came at that moment.
     here, there = three.brokers[:2]

@@ -1,5 +1,9 @@
 """$share/NAME/FILTER: clients that divide messages among them.  docs/reference/MQTT.md is the promise."""
+import pytest
+
 from mqtt import Client, Wire, packet, properties, subscribe, text
+
+pytestmark = pytest.mark.both_engines
 
 
 def test_each_message_goes_to_one_member(broker):

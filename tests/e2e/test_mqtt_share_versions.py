@@ -34,6 +34,7 @@ def publish(broker, *bodies):
         broker.publish("t/a", body)
 
 
+@pytest.mark.ci
 def test_a_share_survives_an_upgrade(cluster):
     # Broken if another release lost the backlog or the unacknowledged messages of a share.
     broker = Versioned(build(OLDER), cluster.folder, free_ports(1)[0])
@@ -56,6 +57,7 @@ def test_a_share_survives_an_upgrade(cluster):
         assert work(w, "6")[-2:] == ["5", "6"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("older_first", [True, False], ids=["older-first", "newer-first"])
 def test_the_backlog_follows_a_member_between_releases(cluster, older_first):
     # Broken if a broker began at the end of the log because a broker of the other release had the position.
@@ -76,6 +78,7 @@ def test_the_backlog_follows_a_member_between_releases(cluster, older_first):
             wait_known(cluster, 1)
 
 
+@pytest.mark.long
 def test_a_rolling_upgrade_loses_no_message(cluster):
     # Broken if brokers of two releases each left some messages to the other, or to a broker that has stopped.
     brokers = group(cluster, build(OLDER), build(OLDER))

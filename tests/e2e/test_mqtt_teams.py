@@ -1,9 +1,12 @@
 """Shared subscriptions whose members are connected to several brokers."""
+import pytest
+
 import cluster as harness
 from mqtt import Client, Wire, packet, subscribe
 from shares import SHARE, wait_known
 
 
+@pytest.mark.both_engines
 def test_each_message_goes_to_one_member_of_the_cluster(three):
     # Broken if workers at three brokers did the same work three times, or if one of them had none.
     workers = [Client(broker, f"worker-{i}") for i, broker in enumerate(three.brokers)]
@@ -25,6 +28,7 @@ def test_each_message_goes_to_one_member_of_the_cluster(three):
         worker.close()
 
 
+@pytest.mark.both_engines
 def test_a_group_goes_on_at_another_broker(three):
     # Broken if messages got lost that no member acknowledged, or that came while all were away.
     a, b, c = three.brokers
@@ -49,6 +53,7 @@ def test_a_group_goes_on_at_another_broker(three):
         assert w.read()[1][-1:] == b"4"
 
 
+@pytest.mark.both_engines
 def test_a_new_group_begins_at_once(three):
     # Broken if what was published right after SUBACK was nobody's, or if a group began with older messages.
     a, b, _ = three.brokers
@@ -63,6 +68,7 @@ def test_a_new_group_begins_at_once(three):
         assert w.read()[1][-5:] == b"newer"
 
 
+@pytest.mark.long
 def test_others_deliver_what_a_dead_broker_had(three):
     # Broken if a part of the messages waited for a broker that never comes back.
     a, b, c = three.brokers

@@ -59,6 +59,7 @@ def test_a_client_that_returns_right_after_disconnect_has_no_will(cluster):
     assert [wills_after_a_clean_start(b, "mover") for b in brokers] == [[], []]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_an_upgrade_sends_no_will_after_disconnect(cluster, end):
     # Broken if the wills that an older broker failed to remove from its file were published, or true ones were lost.

@@ -195,6 +195,7 @@ STORIES = [a_bridge_tries_every_address, a_name_that_leads_home, a_name_that_com
            a_lookup_without_an_answer, localhost_within_a_container]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("story", [s.__name__ for s in STORIES])
 def test_names(story):
     spaces = ["unshare", "-rnm"]

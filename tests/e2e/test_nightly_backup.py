@@ -190,6 +190,7 @@ def run_unit(broker, folder, launcher=()):
     return code == 0
 
 
+@pytest.mark.long
 def test_the_phone_hears_of_a_failure_and_of_its_end(cluster, tmp_path):
     assert f"\nWorkingDirectory={UNIT['WorkingDirectory']}\n" in source("hearsay.service")
     phone = Endpoint(cluster)

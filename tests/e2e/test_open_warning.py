@@ -7,6 +7,8 @@ import subprocess
 import sys
 import tempfile
 
+import pytest
+
 import npm
 from browser_page import Page
 from cluster import BIN, Broker, Cluster, clean_env, free_ports, wait_for
@@ -66,6 +68,7 @@ def test_in_the_log_and_the_status():
     run_story(in_the_log_and_the_status.__name__)
 
 
+@pytest.mark.long
 def test_on_the_page():
     npm.install("page")
     run_story(on_the_page.__name__)

@@ -5,6 +5,8 @@ import re
 import subprocess
 import urllib.parse
 
+import pytest
+
 import described
 import npm
 import raw
@@ -19,6 +21,7 @@ def node(folder, *args, stdin=""):
     return subprocess.run(["node", *args], cwd=folder, input=stdin, capture_output=True, text=True, timeout=180)
 
 
+@pytest.mark.long
 def test_the_description_is_valid(broker):
     # Broken if tools refuse the description, or if the validator accepts anything.
     folder, text = npm.install("openapi"), broker.http("GET", "/openapi.json").body.decode()
@@ -29,6 +32,7 @@ def test_the_description_is_valid(broker):
     assert done.returncode == 1 and "/latest/{other}" in done.stdout
 
 
+@pytest.mark.long
 def test_a_generated_client_works(broker):
     # Broken if the types do not compile, accept mistakes, or lead to requests that the broker misunderstands.
     folder = npm.install("openapi")

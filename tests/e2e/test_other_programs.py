@@ -141,6 +141,7 @@ def test_an_object_of_a_newer_sqlite_costs_no_message(broker, kind):
     assert not glob.glob(broker.db + ".*corrupt*")
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not os.path.exists(LITESTREAM), reason="litestream is not here: tools/setup --long, with micromamba")
 def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path):

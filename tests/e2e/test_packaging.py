@@ -54,6 +54,7 @@ def test_systemd_hears_how_a_broker_fares(cluster, tmp_path):
     systemd.hear_until("STOPPING=1")
 
 
+@pytest.mark.ci
 def test_the_service_is_hardened():
     # Broken if a broker that somebody takes over can do more on its machine than it has to.
     if not shutil.which("systemd-analyze"):
@@ -63,6 +64,7 @@ def test_the_service_is_hardened():
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(SLOW, reason="a sanitizer has system calls of its own")
 def test_the_service_may_do_what_it_has_to(cluster, tmp_path):
     # Broken if the unit forbids a system call of the broker, which then works worse and does not say so.
@@ -95,6 +97,7 @@ def checks_out(args, folder, env=None):
     assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
 
 
+@pytest.mark.not_emulated("inspects the program's file, which is a script there")
 def test_a_container_has_every_library():
     # Broken if the broker does not start in the container of packaging/Dockerfile.
     packages = source("Dockerfile").split("\nFROM ")[2].split(" install -y ")[1].split("&&")[0].split()
@@ -122,6 +125,7 @@ def test_containers_have_good_options(tmp_path):
         checks_out([*entry(), *more], tmp_path, env)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(SLOW, reason="no broker takes part")
 def test_the_source_is_packed_alike(tmp_path):
     # Broken if two people who pack one commit cannot compare what they have.

@@ -25,6 +25,7 @@ def check_views(page, url):
         page.check()
 
 
+@pytest.mark.ci
 def test_each_view(three):
     """Broken when a view shows nothing, or runs what others have written."""
     a, b, c = three.brokers
@@ -66,6 +67,7 @@ def test_each_view(three):
         check_views(page, a.url("/"))
 
 
+@pytest.mark.long
 def test_it_moves_to_another_broker(three):
     """Broken when the page stands still while its broker is away, or misses what was published meanwhile."""
     a, b, _ = three.brokers
@@ -90,6 +92,7 @@ def test_it_moves_to_another_broker(three):
         assert bodies == ["afterwards", "meanwhile", "before"]
 
 
+@pytest.mark.long
 def test_the_only_broker_comes_back(broker):
     """Broken when the page has to be loaded anew after a restart, or knows the cluster in one view alone."""
     with Page(broker.url("/#clients")) as page:
@@ -106,6 +109,7 @@ def test_the_only_broker_comes_back(broker):
         page.wait("#state", "The broker is running")
 
 
+@pytest.mark.long
 def test_a_user_without_a_role_sees_that_the_broker_is_gone(broker):
     """Broken when old values look current to a user who may not ask for the state of the cluster."""
     assert broker.http("POST", "/users/anonymous", json.dumps({"add": True, "publish": ["#"], "subscribe": ["#"]})).status == 200
@@ -125,6 +129,7 @@ def test_a_user_without_a_role_sees_that_the_broker_is_gone(broker):
         wait_for(lambda: "17.7" in page.text("#series-found"), 30, "the new value in the list of series")
 
 
+@pytest.mark.long
 def test_each_message_is_shown_once(broker):
     """Broken when what comes while the page opens is shown twice, or another view empties the list."""
     broker.publish("t", "before")
@@ -159,6 +164,7 @@ def test_each_message_is_shown_once(broker):
         assert page(bodies) == ["199 of 199", "Many more messages arrived meanwhile. History has them.", "meanwhile", *shown]
 
 
+@pytest.mark.long
 def test_a_hundred_thousand_topics(broker):
     """Broken when the page draws all topics, or does not find one."""
     for part in range(10):
@@ -180,6 +186,7 @@ def test_a_hundred_thousand_topics(broker):
         assert page("return page.locator('#tree > div').count()") < 60
 
 
+@pytest.mark.long
 def test_a_topic_that_is_gone(cluster):
     """Broken when an open page keeps each topic that was used for one answer, and grows without end."""
     [broker] = cluster.make(1, args=["--retention", "1s"])
@@ -196,6 +203,7 @@ def test_a_topic_that_is_gone(cluster):
         assert page("return page.locator('#tree .level').allInnerTexts()") == ["home/lamp"]
 
 
+@pytest.mark.long
 def test_keyboard_alone(broker):
     """Broken when something can be reached by a mouse alone."""
     broker.publish("home/hall/door", "open")
@@ -224,6 +232,7 @@ def test_keyboard_alone(broker):
         page.wait("#search-said", "3 messages")
 
 
+@pytest.mark.long
 def test_a_phone(three):
     """Broken when a view is wider than a phone, or cuts the end of a topic, which tells it from others."""
     three.brokers[0].publish("a/topic/with/many/levels/" + "x" * 200, "y" * 5000)
@@ -237,6 +246,7 @@ def test_a_phone(three):
         check_views(page, three.brokers[0].url("/"))
 
 
+@pytest.mark.ci
 def test_users_sign_in(broker):
     """Broken when strangers see messages, or a login leaves the tab."""
     def add(name, **rights):
@@ -263,6 +273,7 @@ def test_users_sign_in(broker):
         page.wait("#login", "Sign in")
 
 
+@pytest.mark.long
 def test_a_port_for_operators_says_so(cluster):
     """Broken when the page blames the password, although the port admits no user without a role."""
     broker = cluster.add(free_ports(1)[0], args=["--require-login", "yes", "--operators-only", "yes"]).start()
@@ -365,6 +376,7 @@ def test_all_sessions_in_parts(broker):
     assert [(s["client"], s["connected"], s["filters"]) for s in one] == [("sensor-7", False, 0)]
 
 
+@pytest.mark.long
 def test_an_open_page_causes_no_commit(cluster):
     """Broken if a forgotten tab made the broker sync for each QoS 0 message."""
     broker = cluster.make(1, args=LONG_INTERVAL)[0]

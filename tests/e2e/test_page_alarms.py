@@ -28,6 +28,7 @@ def options_of(broker, path):
     return broker.http("GET", f"/sections/{path}", headers=ADA).json()
 
 
+@pytest.mark.long
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
 def test_the_alarm_of_a_freezer_reaches_a_phone(playwright, cluster, monkeypatch):
@@ -173,6 +174,7 @@ def test_the_fields_of_an_alarm(cluster, tmp_path):
     assert b"fields" not in broker.http("GET", "/alarms").body and broker.http("GET", "/alarms?fields=x").status == 400
 
 
+@pytest.mark.long
 def test_a_rule_is_replayed_as_the_broker_runs_it(broker):
     """Broken if the preview ignores the wait, the second limit, a peak within a step, or a silence that still lasts."""
     steps = [(0, 0, 0), (0, 9, 0), (0, 0, 0), (0, 9, 9), (9, 9, 9), (9, 9, 9), (4, 4, 4), (9, 9, 9), (1, 1, 1)]
@@ -199,6 +201,7 @@ def test_a_rule_is_replayed_as_the_broker_runs_it(broker):
         page.wait("#alarms-obstacle", "shared-sections")
 
 
+@pytest.mark.long
 def test_a_healthy_broker_has_no_warning_for_its_own_alarm(cluster):
     """Broken if the built-in alarm, which reads no messages, looks like one that cannot fire."""
     [broker] = cluster.make(1, args=["--self-alarms", "yes"])

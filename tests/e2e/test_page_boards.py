@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from browser_page import PHONE, Page, sign_in
 from cluster import wait_for
 from house import HOSTILE, RETAIN, add_user, announcement, publish_all, publish_lines, save_board
@@ -20,6 +22,7 @@ def pin(page, button, name, unit=""):
     page.click("#pin-save")
 
 
+@pytest.mark.ci
 def test_values_and_charts_are_pinned_named_and_ordered(cluster):
     """Broken if a board is not a retained message that other brokers show, or an edit hits another item or undoes another browser's."""
     here, there = cluster.make(2)
@@ -54,6 +57,7 @@ def test_values_and_charts_are_pinned_named_and_ordered(cluster):
         assert items_of(there) == []
 
 
+@pytest.mark.long
 def test_a_wall_display_stays_live(broker):
     """Broken if values, charts or the board itself stand still, also after a crash, or if old values look current meanwhile."""
     broker.publish("t", "5")
@@ -77,6 +81,7 @@ def test_a_wall_display_stays_live(broker):
         page.wait(".tile:only-child", "Later")
 
 
+@pytest.mark.long
 def test_a_bad_board_is_reported_and_not_run(broker):
     """Broken if a malformed or huge board breaks the page, causes requests, or is overwritten by a pin."""
     chart = {"series": [{"topic": "t"}]}
@@ -103,6 +108,7 @@ def test_a_bad_board_is_reported_and_not_run(broker):
     assert broker.http("GET", "/latest/$boards/home").body == b"{"
 
 
+@pytest.mark.long
 def test_rights_apply_to_boards(broker):
     """Broken if a board shows a topic that the user may not read, or a refused change looks saved."""
     broker.publish("open", "1")
@@ -123,6 +129,7 @@ def test_rights_apply_to_boards(broker):
         page.wait("#boards .warning", "The board was not saved")
 
 
+@pytest.mark.long
 def test_tiles_fill_their_rows_keep_their_units_and_fade(broker):
     """Broken if a row has a gap, a long number pushes its unit out, a word gets a unit, or an old value looks current."""
     publish_lines(broker, [announcement("Probe", "Level", "sensor", "probe", expire_after=1)])

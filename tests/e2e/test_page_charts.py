@@ -5,6 +5,8 @@ import json
 import urllib.parse
 import zoneinfo
 
+import pytest
+
 import charts
 import house
 from browser_page import Page, save_table
@@ -14,6 +16,7 @@ from house import HOSTILE, publish_all
 STATISTICS = ["--statistics", "10y"]
 
 
+@pytest.mark.ci
 def test_the_chart_of_a_topic(cluster, tmp_path):
     """Broken if a chart shows another range than was chosen, or misses or repeats a new value."""
 
@@ -53,6 +56,7 @@ def test_the_chart_of_a_topic(cluster, tmp_path):
         assert page("return complaints") == []
 
 
+@pytest.mark.long
 def test_series_are_found_overlaid_and_saved(cluster):
     """Broken if a series is missing or unnamed, the cursor skips one, the URL loses one, or a spreadsheet would run a name."""
     [broker] = cluster.make(1, args=STATISTICS)
@@ -88,6 +92,7 @@ def test_series_are_found_overlaid_and_saved(cluster):
         assert page.texts(".legend a") == ["home/room 3", "home/room 30"]
 
 
+@pytest.mark.long
 def test_a_meter_has_a_bar_for_each_local_day(cluster):
     """Broken if days follow UTC or ignore summer time, the first day lacks its start, or a reset of the meter loses energy."""
     [broker] = cluster.make(1, args=STATISTICS)
@@ -113,6 +118,7 @@ def test_a_meter_has_a_bar_for_each_local_day(cluster):
         page.check()
 
 
+@pytest.mark.long
 def test_a_year_of_a_meter_has_twelve_months(cluster):
     """Broken if the bars of a range such as "1 year", and so their total, cover more than that range."""
     [broker] = cluster.make(1, args=STATISTICS)
@@ -128,6 +134,7 @@ def test_a_year_of_a_meter_has_twelve_months(cluster):
             assert page.text(".caption").startswith(f"{int(rows[0][0][8:10] or 1)} ")
 
 
+@pytest.mark.long
 def test_yesterday_is_a_day_of_the_browser(cluster):
     """Broken if "Yesterday" begins at the broker's midnight, or has readings of other days."""
     [broker] = cluster.make(1, args=STATISTICS)
@@ -141,6 +148,7 @@ def test_yesterday_is_a_day_of_the_browser(cluster):
         assert (first[0][11:], last[0][11:]) == ("00:00:00", "23:55:00")
 
 
+@pytest.mark.long
 def test_the_page_and_the_broker_find_the_same_numbers(cluster):
     """Broken if the page offers a chart for other fields than those that have one, with or without statistics."""
     plain = ("1.5", " 2\n", '"3"', '" 3"', "ON", "oFF", '"true"', "+4", ".5", "5.", "007", "1e3", "1e101", "NaN", "Infinity", "0x10",
@@ -166,6 +174,7 @@ def test_the_page_and_the_broker_find_the_same_numbers(cluster):
         assert [(case, ours, theirs) for case, ours, theirs in zip(cases, found, expected) if ours != theirs] == []
 
 
+@pytest.mark.long
 def test_an_open_chart_causes_no_commit(cluster):
     """Broken if a chart lacks QoS 0 messages that are not on disk yet, or makes the broker sync them."""
     [broker] = cluster.make(1, args=LONG_INTERVAL)

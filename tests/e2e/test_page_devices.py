@@ -3,10 +3,14 @@
 import json
 import subprocess
 
+import pytest
+
 import npm
 from browser_page import Page
 from cluster import clean_env
 from house import HOSTILE, announcement, publish_all, publish_lines, save_board
+
+pytestmark = pytest.mark.long
 
 CARDS = """return page.locator('.device').evaluateAll(cards => Object.fromEntries(cards.map(card => [
     card.querySelector('h2').textContent,

@@ -75,6 +75,7 @@ await cdp.send('Network.enable');
 return 0"""
 
 
+@pytest.mark.long
 @pytest.mark.skipif(SLOW, reason="a sanitized broker costs more")
 def test_a_page_that_is_open_for_long(broker):
     """Broken when the page keeps what it showed, or has the broker send it everything."""

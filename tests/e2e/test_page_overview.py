@@ -11,6 +11,7 @@ from cluster import wait_for
 from house import HOSTILE, RETAIN, add_user, login
 
 
+@pytest.mark.long
 def test_a_healthy_house_is_all_right(cluster, tmp_path):
     """Broken if a button that is pressed now and then, a burst of messages, or a client that has left in good order counts as trouble."""
 
@@ -40,6 +41,7 @@ def test_a_healthy_house_is_all_right(cluster, tmp_path):
         page.wait("#verdict", "No broker answers")
 
 
+@pytest.mark.ci
 def test_each_kind_of_trouble_leads_to_its_details(cluster, tmp_path):
     """Broken if the first screen lacks an alarm or a device in trouble, runs its name, or keeps it after it has recovered."""
     (tmp_path / "hearsay.conf").write_text("[alarm \"warm\"]\ntopic = attic\nwhen = value('t') > 30\nmessage = text('note')\n")
@@ -72,6 +74,7 @@ def test_each_kind_of_trouble_leads_to_its_details(cluster, tmp_path):
             page.wait("#verdict", "1 thing needs your attention")
 
 
+@pytest.mark.long
 def test_the_forecast_for_the_disk(broker):
     """Broken if a disk that retention will not save is called all right, or one that it will save is not."""
     day, gb = 86400000, 10**9
@@ -88,6 +91,7 @@ def test_the_forecast_for_the_disk(broker):
     assert [(one["outlook"][:len(words)], one["isTrouble"]) for one, (_, words, _) in zip(found, cases)] == [case[1:] for case in cases]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("anonymous", ([], ["news/#"]), ids=("closed", "partly-open"))
 def test_a_visit_adds_no_refusal(broker, anonymous):
     """Broken if the page tries requests that the visitor may not make, before or after a login."""

@@ -14,7 +14,7 @@ from cluster import ROOT, wait_for
 from house import add_user, login
 from proxies import start_nginx
 
-pytestmark = pytest.mark.loopback_only
+pytestmark = [pytest.mark.long, pytest.mark.loopback_only]
 NAME = "raspberrypi.local"  # the browser maps it to 127.0.0.1
 BELOW_A_PATH = re.search(
     r"^location /hearsay/ {.*?^}", pathlib.Path(ROOT, "docs/operation/PROXIES.md").read_text(), re.M | re.S

@@ -9,6 +9,8 @@ from browser_page import PHONE, Page, download, sign_in
 from cluster import wait_for
 from house import HOSTILE, RETAIN, add_user, login, publish_all, refuse_next, take
 
+pytestmark = pytest.mark.long
+
 SVG = '<svg xmlns="http://www.w3.org/2000/svg" onload="document.title=`ran`"><script>document.title=`ran`</script></svg>'
 
 

@@ -761,6 +761,7 @@ def test_what_a_batch_depends_on_comes_first(broker):
 # ---- pulling ---------------------------------------------------------------------
 
 
+@pytest.mark.timed
 def test_a_head_that_never_came_is_pulled(broker):
     # Broken if a lost push is lost for good, is asked for at once although it is on its way,
     # or if the vector asks for what is here.
@@ -848,6 +849,7 @@ def check_chains(batches, vector):
     assert {s: seq for s, (seq, _, _) in at.items()} == vector
 
 
+@pytest.mark.long
 def test_a_pull_is_served_in_order_under_credit(broker):
     # Broken if a peer gets more than it has room for, an effect before its cause, or from
     # disk other bytes than were pushed.
@@ -894,6 +896,7 @@ FORKS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", FORKS)
 def test_a_fork_freezes_its_stream_alone(broker, name):
     # Broken if brokers keep different bytes for one id, if one bad stream stops the others,
@@ -1039,6 +1042,7 @@ def one_mutant(rand, good):
                 return data, MALFORMED
 
 
+@pytest.mark.ci
 def test_random_mutations(house):
     # Broken if any bytes end the broker, leak, or change what is stored; or if the broker and
     # the document disagree about what is malformed.

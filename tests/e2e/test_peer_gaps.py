@@ -2,6 +2,8 @@
 import struct
 import time
 
+import pytest
+
 import cluster as harness
 import peer
 from peer import HEADS_FULL, Peer, Stream, message
@@ -79,6 +81,7 @@ def test_a_floor_is_served_as_a_gap(cluster):
         assert (pushed["first"], receipt["id"].split("-")[1]) == (5, "5")
 
 
+@pytest.mark.long
 def test_a_newcomer_takes_thousands_of_gaps(cluster):
     # Broken if joining a cluster with a long past takes minutes, or a file of gigabytes.
     count = 3000

@@ -57,6 +57,7 @@ def proxy(request, broker, tmp_path):
         one.stop()
 
 
+@pytest.mark.ci
 def test_through_a_proxy(proxy, broker):
     # Broken if a broker behind a proxy were taken for dead, or a call worked less well than without.
     sent = publish(proxy, "t", "one", headers=[("Hearsay-Meta-A", "1")])
@@ -77,6 +78,7 @@ def test_through_a_proxy(proxy, broker):
     assert request(proxy, "OPTIONS", "/topics")[1]["allow"] == "GET, HEAD, POST, DELETE, OPTIONS"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("proxy", [start_our_nginx, start_haproxy], ids=["our nginx", "haproxy"], indirect=True)
 def test_mqtt_of_web_pages_through_a_proxy(proxy, broker):
     # Broken if a page behind a proxy could not use MQTT, or a proxy's pieces of frames were misread.
@@ -91,6 +93,7 @@ def test_mqtt_of_web_pages_through_a_proxy(proxy, broker):
         assert [web.next().payload for _ in bodies] == bodies
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("proxy", [start_our_nginx, start_haproxy], ids=["our nginx", "haproxy"], indirect=True)
 def test_receipts_come_through_while_the_request_is_sent(proxy):
     # Broken if who sends lines for hours learned at the end that they are stored, or could send no more than 1 MiB.
@@ -103,6 +106,7 @@ def test_receipts_come_through_while_the_request_is_sent(proxy):
                 pass
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("proxy", [start_our_nginx, start_haproxy], ids=["our nginx", "haproxy"], indirect=True)
 def test_json_and_mqtt_through_a_proxy(proxy, broker):
     # Broken if a TCP proxy in front of the port changed what a client gets.
@@ -118,6 +122,7 @@ def test_json_and_mqtt_through_a_proxy(proxy, broker):
     json_client.close()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("start", [start_our_nginx, start_haproxy])
 def test_a_page_beside_the_broker(cluster, tmp_path, start):
     # Broken if a page that the proxy serves under a listed name could read, but not publish.
@@ -133,6 +138,7 @@ def test_a_page_beside_the_broker(cluster, tmp_path, start):
         proxy.stop()
 
 
+@pytest.mark.ci
 def test_haproxy_sends_nobody_to_a_broker_that_stops(broker, tmp_path):
     # Broken if the usual health check went on to find a broker well that is not.
     proxy = start_haproxy(tmp_path, broker)
@@ -146,6 +152,7 @@ def test_haproxy_sends_nobody_to_a_broker_that_stops(broker, tmp_path):
         proxy.stop()
 
 
+@pytest.mark.ci
 def test_wget(broker):
     # Broken if the usual HEALTHCHECK of a container found every broker ill.
     for target in ("healthz", "readyz", ""):

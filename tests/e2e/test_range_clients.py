@@ -43,6 +43,7 @@ def exported(broker, *args, env=None):
     return [json.loads(line)["body"] for line in lines(broker, "export", *args, env=env)]
 
 
+@pytest.mark.both_engines
 @pytest.mark.parametrize("options, expected", [
     ("--order oldest", NUMBERS), ("--order newest", NUMBERS[::-1]), ("--last 3 --until now", NUMBERS[-3:]),
     ("--last 1500 --order oldest", NUMBERS[-1500:]), ("--last 1500 --order newest", NUMBERS[::-1][:1500]), ("--until 1h", [])])
@@ -53,6 +54,7 @@ def test_commands_read_a_range_and_exit(house, options, expected):
     assert exported(house, "-t", "n", *options.split()) == expected
 
 
+@pytest.mark.both_engines
 def test_times_are_exact_and_in_the_zone_of_the_command(house):
     # Broken if a bound moves by the time that the request takes, or is read in the broker's zone.
     messages = house.read_all("n")
@@ -66,6 +68,7 @@ def test_times_are_exact_and_in_the_zone_of_the_command(house):
     assert lines(house, "subscribe", "-t", "n", "--from", cursor, "--order", "newest") == NUMBERS[7:][::-1]
 
 
+@pytest.mark.both_engines
 def test_export_has_all_topics_and_ignores_foreign_variables(house):
     # Broken if a range lacks the topics with $, or a script's own variable makes its export fail.
     assert exported(house, "--last", "1") == ["ON"]
@@ -73,6 +76,7 @@ def test_export_has_all_topics_and_ignores_foreign_variables(house):
     assert exported(house, "-t", "n", env=foreign) == NUMBERS
 
 
+@pytest.mark.both_engines
 def test_last_continues_with_new_messages(cluster, broker):
     # Broken if a message is lost or repeated between the stored ones and the new ones.
     publish_lines(broker, "n", range(5))
@@ -150,6 +154,7 @@ def test_a_command_says_why_it_prints_nothing(house, command, code, text):
 POWER = ["history", "-t", "plug/+", "--field", "ENERGY.Power", "--step", "36500d"]
 
 
+@pytest.mark.both_engines
 def test_history_prints_a_table(house):
     # Broken if a column has another one's numbers, or a chart gets into a pipe.
     done = house.cli(*POWER)

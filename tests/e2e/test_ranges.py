@@ -95,6 +95,7 @@ def test_ranges_equal_sql(house):
     assert read_range([house], "rare", order="oldest") == house.read_all("rare")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("damage", ["UPDATE segments SET hash = NULL", "DELETE FROM segments WHERE lsn_first < 6000"])
 def test_ranges_need_no_index(house, cluster, damage):
     # Broken if a segment without times hid its messages.
@@ -148,6 +149,7 @@ def test_pages_from_brokers_with_other_clocks_and_orders(cluster):
     assert bodies(a, "t", until="12h") == [f"b{i}" for i in range(7)]
 
 
+@pytest.mark.both_engines
 @pytest.mark.parametrize("path", ["/topics/t?last=2", "/topics?filter=t&filter=u&order=newest&limit=1", "/series/t"])
 def test_the_cursor_continues_live(broker, path):
     # Broken if a chart missed or repeated a value between its history and its live data.
@@ -158,6 +160,7 @@ def test_the_cursor_continues_live(broker, path):
     assert bodies(broker, "t", last=3, cursor="latest") == []
 
 
+@pytest.mark.both_engines
 def test_a_stream_begins_with_the_last_messages(broker):
     # Broken if a stream with last= did not go on, or began again after a reconnect.
     def follow(count, **headers):
@@ -183,6 +186,7 @@ def test_deferred_messages(broker):
     assert early["messages"] + broker.poll("t", early["cursor"])[0] == broker.read_all()
 
 
+@pytest.mark.both_engines
 def test_deleted_and_expired_messages_do_not_count(cluster):
     # Broken if history showed messages that are gone, before or after the broker has erased them.
     machine = Machine(cluster.folder)
@@ -221,6 +225,7 @@ def test_large_messages_end_their_pages(broker):
     assert series_values(broker, "t") == ({"t": 3}, 3)
 
 
+@pytest.mark.long
 def test_many_readers_of_which_some_leave(house):
     # Broken if reads beyond those that run at once were lost, or if a client that left kept its place.
     clients = [socket.create_connection((house.ip, house.port), 30) for _ in range(30)]
@@ -255,6 +260,7 @@ def test_series_equal_sql(house):
         assert [(*row[:2], *map(float, row[2:])) for row in rows] == got
 
 
+@pytest.mark.both_engines
 def test_an_unknown_field_names_the_others(broker):
     # Broken if a typing mistake gave an empty chart without a hint, or if a named field did not work.
     publish_all(broker, [("t", '{"ENERGY":{"Power":"5"},"pm2.5":[7],"name":"x"}'), ("t", "ON"), ("t", '{"cut":1')])
@@ -286,6 +292,7 @@ def test_a_long_table_arrives_whole(cluster):
 # ---- bad input ----
 
 
+@pytest.mark.both_engines
 def test_refusals_suggest_values_that_work(broker):
     # Broken if a user who follows the advice of an error got another error.
     publish_all(broker, [(f"t/ä {i}", "1") for i in range(100)] + [("u", "1")])

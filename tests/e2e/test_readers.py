@@ -51,6 +51,7 @@ def test_a_long_search_among_hidden_topics_names_none(closed):
     assert retained_pages(closed, login, "many/#") == [(["many/a/open"], "many/a/open "), (["many/z/open"], None)]
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 def test_jetstream_names_no_hidden_topic_either(cluster, tmp_path):
     # Broken if `next` is the name at which this engine ends a page, which has at most 2000 names.
@@ -77,6 +78,7 @@ def test_a_dead_letter_is_not_retained(closed):
     assert ask(closed, "GET", "/retained/$dead/%23").json()["messages"] == []
 
 
+@pytest.mark.both_engines
 def test_a_user_may_make_a_hundred_groups(cluster):
     # Broken if one user can take all groups of a cluster, by many requests at once or after a restart.
     broker = start_closed(cluster)

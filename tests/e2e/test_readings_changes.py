@@ -3,10 +3,14 @@
 import pathlib
 import shutil
 
+import pytest
+
 from charts import path_of, points, query, settle
 from clocks import Machine
 from cluster import Broker, Cluster, wait_for
 from readings import ON, VALUES, make_without_log, opened, values
+
+pytestmark = pytest.mark.ci
 
 
 def exported(broker: Broker) -> str:

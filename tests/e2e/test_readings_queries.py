@@ -6,12 +6,13 @@ import socket
 import time
 from typing import Any
 
+import pytest
+
+import bridges
 from charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
 from clocks import LOOKS_OFTEN, Machine
 from cluster import Cluster, Http, wait_for
 from influx import ask, rows
-
-import bridges
 
 READINGS = [*ON, "--readings", "10y"]
 
@@ -44,6 +45,7 @@ def choose_statement(dice: random.Random, now: int) -> str:
     return f"SELECT {columns} FROM {source} WHERE {times}{condition} {groups} {end}"
 
 
+@pytest.mark.long
 def test_the_answers_outlast_their_messages(cluster: Cluster) -> None:
     # Broken if any answer needs the log, or differs from what a broker finds in its log alone.
     machine, dice = Machine(cluster.folder), random.Random(1)
@@ -81,6 +83,7 @@ def test_the_answers_outlast_their_messages(cluster: Cluster) -> None:
     check()
 
 
+@pytest.mark.ci
 def test_no_single_reading_outlasts_its_expiry_unless_its_topic_says_so(cluster: Cluster) -> None:
     machine = Machine(cluster.folder)
     broker = bridges.start(cluster, "statistics = 10y", "readings = 10y", '[topic "kept"]', "statistics = yes")
@@ -106,6 +109,7 @@ def test_no_single_reading_outlasts_its_expiry_unless_its_topic_says_so(cluster:
     assert readings("brief") == [[15], [], [15]], "only the row is left"
 
 
+@pytest.mark.ci
 def test_points_keep_their_nanoseconds_and_hide_earlier_readings(cluster: Cluster) -> None:
     [broker] = cluster.make(1, args=READINGS)
     start = midnight(400)
@@ -127,6 +131,7 @@ def test_points_keep_their_nanoseconds_and_hide_earlier_readings(cluster: Cluste
         assert found("derivative(v, 1u)") == [(250, 4), (500, 8), (750, 16)]
 
 
+@pytest.mark.ci
 def test_long_queries_take_turns_and_end_with_their_clients(cluster: Cluster) -> None:
     [broker] = cluster.make(1, args=READINGS)
     start, count = midnight(40), 30000

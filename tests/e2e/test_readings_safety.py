@@ -107,6 +107,7 @@ def test_each_disk_can_be_replaced_when_the_other_broker_is_ready(cluster: Clust
     assert [values(broker) for broker in brokers] == [VALUES, VALUES]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("was_alone", [False, True])
 def test_an_empty_broker_serves_but_is_not_ready_without_the_readings(cluster: Cluster, was_alone: bool) -> None:
     # Broken if a start without peers, a lost link or a restart makes the broker forget what it waits for.
@@ -176,6 +177,7 @@ def test_a_damaged_block_is_healed(cluster: Cluster, source: str) -> None:
     assert status(broker)["damaged_blocks"] == 1 and "warning" not in status(broker)
 
 
+@pytest.mark.ci
 def test_the_system_view_shows_the_readings(cluster: Cluster) -> None:
     [broker] = make_without_log(cluster, 1)
     damage_block(broker)

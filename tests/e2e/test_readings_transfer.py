@@ -113,6 +113,7 @@ def test_bad_requests_change_nothing(broker):
     assert len(broker.http("POST", "/readings", good).json()["ids"]) == 1 and values(broker) == ["1", "1"]
 
 
+@pytest.mark.ci
 def test_beside_an_earlier_release(cluster):
     # Broken if a broker or the command of 0.3.0 can no longer take part in an import.
     [old] = cluster.make(1, program=build("8c1487a7"), args=ON)
@@ -163,6 +164,7 @@ def test_an_import_of_an_export_gives_the_same_readings(cluster, broker, form):
     assert table(other) == table(broker) == expected and rows(other) == rows(broker)
 
 
+@pytest.mark.ci
 def test_influxdb_keeps_each_line(cluster, broker):
     # Broken if InfluxDB refuses a name or a change of type, or overwrites a reading of the same time.
     fill_with_odd_readings(broker)

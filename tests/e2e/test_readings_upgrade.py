@@ -12,6 +12,8 @@ from disk import MiB, SmallDisk, runs_as_root
 from mixed_cluster import BRIEF, Versioned, add_old, import_year
 from readings import START, VALUES, publish_values, stored, values
 
+pytestmark = pytest.mark.ci
+
 NEW = [*ON, "--readings", "10y"]
 RANGES = [(-400 * DAY, DAY, "1d"), (-40 * DAY, DAY, "1h"), (0, DAY, "5m"), (0, HOUR, "7m"), (0, 300, "1s")]
 

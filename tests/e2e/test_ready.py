@@ -3,6 +3,8 @@ import shutil
 import signal
 import time
 
+import pytest
+
 from cluster import Http, free_ports, wait_for
 
 MANY = 120_000
@@ -29,6 +31,7 @@ def holds_all_of(broker, vector):
     return all(broker.vector().get(stream, 0) >= head for stream, head in vector.items())
 
 
+@pytest.mark.ci
 def test_disks_are_replaced_one_after_the_other(cluster):
     # Broken if a broker with a new disk says that it is ready before it has what its peers have:
     # who then replaces the next disk loses it.
@@ -69,6 +72,7 @@ def test_an_empty_broker_meets_a_full_one(cluster):
     full.wait_ready()
 
 
+@pytest.mark.long
 def test_what_the_operator_is_told(cluster):
     # Broken if a member that is lost, or back, or a new coordinator, leaves no line; or `status`
     # shows what it knew of a member long ago as if it were so now.

@@ -78,6 +78,7 @@ def test_what_a_peer_promised(broker):
         broker.restart()
 
 
+@pytest.mark.long
 def test_a_new_broker_gets_what_retention_left(cluster):
     # Broken if a session is known to those brokers alone that saw the message which made it.
     a, = cluster.make(1, args=SHORT)
@@ -113,6 +114,7 @@ def test_a_peer_that_asks_is_answered(broker):
         wait_for(lambda: rows(broker) == [], 10, "them to be gone")
 
 
+@pytest.mark.ci
 def test_records_outlive_an_earlier_broker(cluster):
     # Broken if a file that went from 6bad1acc back to 6f0c75f loses a record of either release.
     broker = Versioned(build("6bad1acc"), cluster.folder, free_ports(1)[0])
@@ -132,6 +134,7 @@ def test_records_outlive_an_earlier_broker(cluster):
     assert broker.sqlite("pragma user_version") == ["6"]
 
 
+@pytest.mark.ci
 def test_a_file_of_an_earlier_broker(cluster):
     # Broken if an upgrade leaves the views of before, which list records, or finds none of those
     # that the earlier broker was sent.
@@ -146,6 +149,7 @@ def test_a_file_of_an_earlier_broker(cluster):
     assert broker.sqlite("select count(*) from log") == ["0"]
 
 
+@pytest.mark.ci
 def test_none_are_written_beside_an_earlier_broker(cluster):
     # Broken if nobody learns why MQTT sessions stay at one broker, or which one is to be upgraded.
     old, new = group(cluster, build("6f0c75f"), BIN)

@@ -115,6 +115,7 @@ def test_a_broker_that_joins_late_has_it(cluster):
         wait_for(lambda broker=broker: retained(broker) == {"state": "on"}, 20, f"it at {broker.port}")
 
 
+@pytest.mark.ci
 def test_beside_and_before_an_earlier_release(cluster):
     # Broken if an upgrade, broker by broker, loses what was retained while one was still to come, or
     # if the file went from 6bad1acc back to 6f0c75f.

@@ -13,7 +13,7 @@ from endpoint import Endpoint
 from groups import done, make, take
 from mqtt import Client, properties
 
-pytestmark = pytest.mark.loopback_only
+pytestmark = [pytest.mark.long, pytest.mark.loopback_only]
 
 # The oldest readings of a cut have left the blocks, too, so only their rows can be fetched.
 OPTIONS = ["--retention", "7d", "--readings", "8d", "--statistics", "10y", *LOOKS_OFTEN]

@@ -761,6 +761,7 @@ def test_only_a_caller_with_the_right_succeeds(broker, needs, attempt, arguments
         assert scene.is_stored() is scene.should_succeed
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("table, entry, name", [
     ("src/front/http/routes.def", 'ROUTE(GET, "/new/{x}", new, true, NOTHING, "new")', "HTTP GET /new/{x}"),
     ("src/codec/mqtt_packet.def", "MQTT_PACKET(NEW, 16)", "MQTT NEW"),

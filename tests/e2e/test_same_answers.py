@@ -7,6 +7,8 @@ import os
 import random
 import re
 
+import pytest
+
 import cluster as harness
 import releases
 from routes import ASKED, ROUTES
@@ -84,6 +86,7 @@ def ask(broker, request):
     return answer.status, "" if is_varying else NOISE.sub("", answer.body.decode())
 
 
+@pytest.mark.long
 def test_the_answers_are_those_of_the_release(cluster, description, tmp_path):
     # Broken if a request that works with 0.4.0 gets another answer, or a mistake another error message.
     (tmp_path / "earlier").mkdir()

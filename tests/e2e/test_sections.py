@@ -254,6 +254,7 @@ def test_a_damaged_section_is_shown_and_does_not_run(sharing):
     assert "active" in command(sharing, "list") and command(sharing, "print").endswith("It's quiet\n")
 
 
+@pytest.mark.long
 def test_the_number_of_sections_has_a_limit(sharing):
     # Broken if sections pile up without end, or a full cluster cannot change or replace one.
     for i in range(256):
@@ -264,6 +265,7 @@ def test_the_number_of_sections_has_a_limit(sharing):
     put(sharing, "alarm/more", ALARM)
 
 
+@pytest.mark.both_engines
 def test_by_default_nothing_is_shared(broker):
     # Broken if an upgrade lets clients make the broker send requests, or forms cannot learn the options.
     assert broker.http("PUT", "/sections/hook/h", json.dumps(HOOK)).status == 401
@@ -295,6 +297,7 @@ def count_upgraded(broker):
         return db.execute("SELECT count(*) FROM records WHERE key GLOB 'section/upgraded/*'").fetchone()[0]
 
 
+@pytest.mark.ci
 def test_an_older_member_prevents_sharing(cluster):
     # Broken if an alarm is accepted that a broker of 0.3.0 could not take over.
     key, ports = with_key(cluster), free_ports(2)
@@ -317,6 +320,7 @@ def test_an_older_member_prevents_sharing(cluster):
     put(new.restart(), "alarm/b", ALARM)
 
 
+@pytest.mark.long
 def test_a_member_that_was_down_during_the_upgrade_prevents_sharing(cluster):
     # Broken if a member counts as upgraded only because no upgraded broker has seen it.
     key, ports, program = with_key(cluster), free_ports(2), build("8c1487a7")
@@ -330,6 +334,7 @@ def test_a_member_that_was_down_during_the_upgrade_prevents_sharing(cluster):
     put(first, "alarm/a", ALARM)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("old_index", [0, 1])
 def test_a_mixed_cluster_runs_each_section_once(cluster, old_index):
     # Broken if the two releases disagree about the runner, or the built-in alarm disturbs the others.

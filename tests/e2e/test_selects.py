@@ -5,6 +5,8 @@ import sqlite3
 import statistics
 import time
 
+import pytest
+
 from cluster import wait_for
 from documents import questions
 from load import Load
@@ -26,6 +28,7 @@ def rate_of(load, while_it):
     return (load.acked - acked) / (time.monotonic() - began)
 
 
+@pytest.mark.long
 def test_ten_questions_are_answered_under_load(broker):
     # Broken if a question of SQL.md answers nothing, or holds up who publishes.
     assert len(questions()) >= 10

@@ -10,7 +10,7 @@ from cluster import hearsay, wait_for
 from endpoint import Endpoint
 from hooks import WATCHED, hook, reload, start, told
 
-pytestmark = pytest.mark.loopback_only
+pytestmark = [pytest.mark.ci, pytest.mark.loopback_only]
 
 
 def test_the_phone_hears_of_a_certificate_and_the_heartbeat_waits_for_a_new_one(cluster):

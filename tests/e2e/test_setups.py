@@ -171,6 +171,7 @@ def internet(shell):
 STORIES = [laptop, home_network, internet]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("story", [s.__name__ for s in STORIES])
 def test_a_set_up_works_as_it_is_written(story):
     spaces = ["unshare", "-rnm"]

@@ -277,6 +277,7 @@ class Pair:
             )
 
 
+@pytest.mark.long
 @needs_keepalived
 def test_the_address_follows_every_fault(tmp_path):
     # Broken if the address moves late, leaves the only broker that can serve, or a device loses a message, its session or its state.
@@ -294,6 +295,7 @@ def test_the_address_follows_every_fault(tmp_path):
         pair.check_promises()
 
 
+@pytest.mark.long
 @needs_keepalived
 def test_the_old_brokers_address_becomes_the_shared_one(tmp_path):
     # Broken if a device that knows the old address or name has to change, or loses its session.
@@ -326,6 +328,7 @@ def test_the_old_brokers_address_becomes_the_shared_one(tmp_path):
         assert house.run(f"{lamp} -C 2 -W 30") == "on\noff\n"
 
 
+@pytest.mark.long
 @needs_keepalived
 def test_an_ipv6_address_moves(tmp_path):
     # Broken if keepalived refuses the configuration for IPv6, or a broker does not listen at an address that it gets later.
@@ -338,6 +341,7 @@ def test_an_ipv6_address_moves(tmp_path):
         first.run("for _ in $(seq 150); do curl -sf -m 1 '[fd00::10]:1883/readyz' && exit; sleep 0.2; done; exit 1")
 
 
+@pytest.mark.ci
 def test_a_check_does_not_wait_behind_handshakes(cluster, tmp_path):
     # Broken if a broker at which all devices connect at once seems to stall, so that the address moves to and fro for ever.
     assert hearsay("tls", "init", "--host", "localhost", cwd=tmp_path).returncode == 0
@@ -406,6 +410,7 @@ def hosts(tmp_path, own_network):
         yield first, second
 
 
+@pytest.mark.ci
 def test_another_configuration_of_keepalived_is_never_overwritten(hosts):
     # Broken if a command changes a file that the operator has written, or leaves half of its work behind.
     first, second = hosts
@@ -433,6 +438,7 @@ def test_another_configuration_of_keepalived_is_never_overwritten(hosts):
     )
 
 
+@pytest.mark.ci
 def test_an_address_that_cannot_be_shared_is_refused(hosts):
     # Broken if the commands set up a failover that cannot work, or change a file before they refuse.
     first, second = hosts
@@ -479,6 +485,7 @@ def test_an_address_that_cannot_be_shared_is_refused(hosts):
     assert "does not get the shared address" in said and "shared-address" not in first.read("home/far/hearsay.conf")
 
 
+@pytest.mark.ci
 def test_brokers_in_folders_share_an_address_and_its_names(hosts):
     # Broken if root's work for another user leaves keepalived's files to that user, or a certificate or allowed-hosts lacks a name.
     first, second = hosts

@@ -40,6 +40,7 @@ def login(request):
     return request.param, "secret-of-" + request.param
 
 
+@pytest.mark.both_engines
 @pytest.mark.parametrize("root", ["$names", "$imports"])
 def test_a_wider_read_leaves_out_the_records_of_other_topics(broker, login, root):
     for path in (
@@ -62,6 +63,7 @@ def test_a_wider_read_leaves_out_the_records_of_other_topics(broker, login, root
         assert b"private" not in received
 
 
+@pytest.mark.both_engines
 def test_the_record_of_another_topic_is_refused(broker, login):
     with HttpClient(broker, login) as http, JsonClient(broker, login) as lines:
         for topic in PRIVATE:
@@ -76,6 +78,7 @@ def test_the_record_of_another_topic_is_refused(broker, login):
         assert hearsay("user", "check", login[0], "subscribe", topic, "--data", broker.data).stdout.startswith(answer)
 
 
+@pytest.mark.both_engines
 def test_deleting_a_whole_topic_deletes_its_records(cluster):
     broker = cluster.make(1)[0]
 

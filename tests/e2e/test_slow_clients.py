@@ -5,6 +5,8 @@ import socket
 import threading
 import time
 
+import pytest
+
 from cluster import hearsay, wait_for
 from mqtt import Wire, packet, text
 from raw import Raw, publish
@@ -73,6 +75,7 @@ def send_slowly_over_mqtt(broker):
         return w.read()
 
 
+@pytest.mark.long
 def test_slow_links(broker):
     # Broken if a long head, a long message over MQTT, or a last answer, is cut off at a fixed time; or if a byte now and
     # then keeps a connection.

@@ -41,6 +41,7 @@ def test_the_tail_follows_the_container_at_the_start_and_at_sighup(cluster, cont
     assert find_largest_tail() <= 2 * MiB
 
 
+@pytest.mark.long
 def test_the_largest_messages_and_stalled_readers_fit_into_512_mib(cluster, container):
     """Broken if 32 senders of 16 MiB, each with a subscriber that does not read, exhaust a Raspberry Pi."""
     [broker] = cluster.make(1, launcher=container.launcher)

@@ -5,6 +5,8 @@ sim/whole/scenarios/wills_test.c has the cases that depend on exact timing."""
 import collections
 import subprocess
 
+import pytest
+
 import npm
 from cluster import clean_env, wait_for
 from mqtt import Client
@@ -34,6 +36,7 @@ def count_will_records(broker):
     return int(broker.sqlite("SELECT count(*) FROM records WHERE key LIKE 'mqtt-will/%' AND length(body) > 0")[0])
 
 
+@pytest.mark.long
 def test_nodes_are_born_again_after_false_wills(cluster):
     # Broken if a connected node stays dead for its host after its broker has stood still, or dies a second time.
     folder = npm.install("sparkplug")

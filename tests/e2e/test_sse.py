@@ -103,6 +103,7 @@ def follow(cluster, relay, path):
     return page.wait("cursor", 1)
 
 
+@pytest.mark.long
 def test_an_event_source_changes_brokers(two):
     # Broken if a browser that loses its broker lost or repeated a message at the next one.
     cluster, relay, a, b = two
@@ -142,6 +143,7 @@ def test_an_event_source_changes_brokers(two):
         last[stream] = int(seq)
 
 
+@pytest.mark.long
 def test_an_event_source_that_has_seen_nothing_yet(two):
     # Broken if a browser whose broker dies before the first message missed what was published
     # until it came back: it would begin at `latest` once more.
@@ -326,6 +328,7 @@ def opened_early(quiet):
     pass
 
 
+@pytest.mark.long
 def test_pings(quiet):
     # Broken if a proxy on the way took a quiet stream for dead, or if the cursor of a client on
     # a quiet topic stood still until retention passed it.
@@ -348,6 +351,7 @@ def test_pings(quiet):
         assert row["cursor"] != place
 
 
+@pytest.mark.ci
 def test_the_page_that_we_show(cluster, tmp_path):
     # Broken if examples/follow.html loses or repeats a message when its broker is gone.
     if not shutil.which("chromium"):

@@ -151,6 +151,7 @@ def test_unwritable_folder(tmp_path):
     assert (tmp_path / "file").read_text() == "in the way"
 
 
+@pytest.mark.not_emulated("copies the program's file, which is a script there")
 def test_folder_without_permission():
     # Broken if a permission problem is reported as something else.  Root may write
     # everywhere, so it becomes nobody here, with a binary that nobody may read.

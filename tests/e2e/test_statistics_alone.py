@@ -11,6 +11,8 @@ from cluster import BIN, Broker, Cluster, free_ports, wait_for
 from mixed_cluster import BRIEF, Versioned, add_old, import_year
 from releases import build
 
+pytestmark = pytest.mark.ci
+
 READINGS = [*ON, "--readings", "10y", "--accept-empty", "yes"]
 YESTERDAY = midnight(1)
 

@@ -8,6 +8,8 @@ from charts import DAY, import_years, listed, path_of, points, query, status
 from clocks import Machine
 from cluster import hearsay, wait_for
 
+pytestmark = pytest.mark.ci
+
 RIGHT = "readings = 10y\n"
 FEW_READINGS = "readings = 24m\nstatistics = 10y\n"
 DAYS = 364

@@ -207,6 +207,7 @@ def test_an_import_needs_no_right_clock_at_the_broker(broker, machine):
     assert sum(points(broker, "other", "since=2y&step=1y", "count")) == 364
 
 
+@pytest.mark.ci
 def test_a_raised_limit_fetches_the_readings_again(cluster):
     # Broken if a slip that was confirmed at one broker leaves it with only the sums of its peer.
     options = "retention = 2s\nretention-bytes = 1G\nreadings = 10y\n"

@@ -74,6 +74,7 @@ def test_a_health_check_is_told_to_use_a_new_connection(closed):
         assert (answer[0], answer[1]["connection"]) == (status, "close")
 
 
+@pytest.mark.long
 def test_strangers_are_disconnected_and_users_are_not(closed):
     # Broken if any request lets a client stay without a login, or if the time limit ends a user's connection.
     login = add_user(closed, "user", publish=["a"], subscribe=["a"])

@@ -79,6 +79,7 @@ def test_lines_with_options(both, version):
     assert (alone[0].count(b"\n"), alone[0].count(b'"duplicate"'), alone[0].count(b"bad_line")) == (500, 9, 10)
 
 
+@pytest.mark.ci
 def test_pages_of_long_polls(both):
     # Broken if a page has other messages or another length, also where it outgrows a draft.
     bodies = [b"x" * 600, *BODIES, *[b"\x01" * 60_000] * 12, *BODIES[:9], b"y" * 1_500_000, b"last"]

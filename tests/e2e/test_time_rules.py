@@ -11,6 +11,8 @@ from charts import HOUR, MINUTE, ON, iso, path_of, points, publish, settle
 from cluster import BIN, Broker, Cluster, free_ports, hearsay
 from mixed_cluster import add_old
 
+pytestmark = pytest.mark.ci
+
 NOW = int(time.time())
 AT, SENT = "time-field = at\n", "time-field = sent\n"
 # Each topic has the rules under which its batches are counted, and then the rule under which they are reread.

@@ -224,6 +224,7 @@ def test_handshakes_leave_room_for_others(cluster):
         get(conn)
 
 
+@pytest.mark.long
 def test_large_messages_and_slow_readers(secured):
     # Broken if what a socket does not take at once is lost, or sealed in the wrong order.
     bodies = [bytes([65 + i]) * 900_000 for i in range(12)]
@@ -251,6 +252,7 @@ def test_large_messages_and_slow_readers(secured):
         assert body in got
 
 
+@pytest.mark.long
 @pytest.mark.skipif(SLOW, reason="a sanitizer takes its own memory")
 def test_memory_of_a_connected_client(secured):
     # Broken if a house full of devices costs a machine of its own.
@@ -485,6 +487,7 @@ def test_a_peer_that_dies_in_the_handshake_is_not_said_to_lack_the_key(cluster):
     assert "does not have the key" not in broker.stderr()
 
 
+@pytest.mark.long
 def test_a_paused_peer_is_not_said_to_lack_the_key(cluster):
     # Broken if the operator is told to replace a correct key because a broker did not answer.
     a, b = cluster.make(2, args=["--cluster-key", make_key(cluster, "one")])
@@ -562,6 +565,7 @@ def test_a_ticket_is_no_key(cluster):
         assert b"cluster-key" in read_until(again, b"too")
 
 
+@pytest.mark.long
 def test_a_running_cluster_gets_a_key(cluster):
     # Broken if brokers lose each other while one after another gets the key, or another one.
     brokers = cluster.make(3)

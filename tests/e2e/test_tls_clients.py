@@ -50,6 +50,7 @@ def browser(keys):
     b.close()
 
 
+@pytest.mark.long
 def test_new_certificates_while_clients_publish(cluster, keys, browser, monkeypatch):
     # Broken if a program in Node or a web page cannot log in over TLS, or a renewal costs one its connection.
     broker = cluster.add(free_ports(1)[0], args=["--tls-cert", f"{keys}/{IP}.crt", "--tls-key", f"{keys}/{IP}.key", "--tls-required",

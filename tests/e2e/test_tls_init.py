@@ -48,6 +48,7 @@ def test_as_many_long_names_as_the_option_takes(tmp_path):
     assert re.findall(r"DNS:([^,\s]+)", shown) == names
 
 
+@pytest.mark.ci
 def test_rsa_serves_a_device_without_elliptic_curves(cluster, tmp_path):
     # Broken if any key or signature that a device has to check is not RSA.
     options, warnings = init(tmp_path / "tls", "--host", "localhost", "--rsa")

@@ -186,6 +186,7 @@ def test_a_session_belongs_to_the_subject(cluster, issuer, keys, subject):
         assert client.next_message().endswith(b"on")
 
 
+@pytest.mark.long
 def test_connections_end_with_their_token_and_the_will_is_sent(cluster, issuer, keys):
     broker = start(cluster, BY_CLAIM)
     expiry = int(time.time()) + 3
@@ -205,6 +206,7 @@ def test_connections_end_with_their_token_and_the_will_is_sent(cluster, issuer, 
     wait_for_line(broker, "shop:lamp", "its token has expired")
 
 
+@pytest.mark.long
 def test_the_role_decides_about_wills_and_delayed_messages_when_they_are_due(cluster, issuer, keys):
     broker = start(cluster, BY_ROLE)
     add(broker, "device", publish=["%u/#"], subscribe=["#"])
@@ -241,6 +243,7 @@ def test_sighup_ends_only_the_connections_of_a_removed_key(cluster, issuer, keys
         kept.ping()
 
 
+@pytest.mark.long
 def test_a_new_key_is_fetched_at_once_but_not_for_each_unknown_one(cluster, issuer, key_server):
     broker = start(cluster, BY_URL)
     with MqttClient(broker, ("", issuer.sign()), "").connect() as client:
@@ -257,6 +260,7 @@ def test_a_new_key_is_fetched_at_once_but_not_for_each_unknown_one(cluster, issu
     assert broker.stderr().count("\n") < 50
 
 
+@pytest.mark.long
 def test_saved_keys_serve_during_an_outage_unless_they_are_damaged(cluster, issuer, key_server):
     broker, token = start(cluster, BY_URL), issuer.sign()
     assert publish(broker, token).status == 201
@@ -271,6 +275,7 @@ def test_saved_keys_serve_during_an_outage_unless_they_are_damaged(cluster, issu
     assert publish(broker, token).status == 401
 
 
+@pytest.mark.long
 def test_keys_come_only_from_a_server_whose_certificate_is_trusted(cluster, issuer, key_server):
     folder, context = Path(cluster.folder), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     assert hearsay("tls", "init", "--host", "127.0.0.1", cwd=folder).returncode == 0
@@ -285,6 +290,7 @@ def test_keys_come_only_from_a_server_whose_certificate_is_trusted(cluster, issu
     wait_for(lambda: publish(broker, issuer.sign()).status == 201)
 
 
+@pytest.mark.long
 def test_a_regular_fetch_notices_that_the_last_key_was_revoked(cluster, issuer, key_server):
     broker = start(cluster, BY_URL + "refresh = 1s\n")
     with MqttClient(broker, ("", issuer.sign()), "").connect() as client:
@@ -295,6 +301,7 @@ def test_a_regular_fetch_notices_that_the_last_key_was_revoked(cluster, issuer, 
     assert publish(broker, issuer.sign()).status == 401
 
 
+@pytest.mark.long
 def test_wrong_sections_and_keys_are_named(cluster, issuer, keys):
     pem, jwk = issuer.keys["RS256"]["text"], issuer.keys["RS256"]["jwk"]
     by_secret = BY_CLAIM.replace("key =", "secret-file =")

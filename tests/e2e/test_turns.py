@@ -17,7 +17,7 @@ FILTERS = 10000
 LIMIT_MS = 5
 TRIES = 3  # what other programs do to this one's processor time only adds to it
 
-pytestmark = pytest.mark.skipif(SLOW, reason="a sanitizer takes its own time")
+pytestmark = [pytest.mark.timed, pytest.mark.skipif(SLOW, reason="a sanitizer takes its own time")]
 
 SSE = b"GET /topics/t HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"
 

@@ -52,6 +52,7 @@ def restore(broker, backup):
     settle(broker)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("start", [OLD, RECENT], ids=["hours", "steps"])
 def test_an_undo_leaves_the_bare_rows_that_the_import_did_not_change(cluster, tmp_path, start):
     # Broken if the undo drops rows that stayed, or those of another field, or if it keeps a row that the import added.
@@ -83,6 +84,7 @@ def test_an_undo_that_would_cost_rows_is_refused(cluster, tmp_path):
     assert rows(broker) == before
 
 
+@pytest.mark.ci
 def test_a_broker_without_readings_reaches_the_same_result(cluster, tmp_path):
     # Broken if a broker that has only rows keeps an undone import, refuses an undo that its peer can carry out, or
     # hands the wrong rows to a new disk.
@@ -166,6 +168,7 @@ def upgrade(broker, program=BIN):
     settle(broker)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("has_log", [True, False])
 def test_the_ids_that_the_last_release_printed_get_the_same_guard(cluster, tmp_path, has_log):
     # Broken if an undo by the ids of pages erases the rows of 0.3.0, or misses a peer that has no readings.
@@ -185,6 +188,7 @@ def test_the_ids_that_the_last_release_printed_get_the_same_guard(cluster, tmp_p
     assert rows(broker) == before
 
 
+@pytest.mark.ci
 def test_a_page_of_an_older_client_that_replaced_bare_rows_is_not_undone(cluster, tmp_path):
     # Broken if the undo that the command of 0.4.0 prints empties the hours that its import has replaced.
     [broker] = cluster.make(1, args=KEEP)
@@ -206,6 +210,7 @@ def test_a_page_of_an_older_client_that_replaced_bare_rows_is_not_undone(cluster
     assert highest(broker) == 9000
 
 
+@pytest.mark.ci
 def test_an_undo_waits_for_the_upgrade_of_every_member(cluster):
     # Broken if a member that would skip the undo, or drop whole rows for it, gets one, also while it is away.
     first, second = cluster.make(2, args=KEEP, start=False)

@@ -15,6 +15,7 @@ pytestmark = pytest.mark.loopback_only
 SESSIONS = {"plain": "t/#", "member": "$share/team/t/#"}
 
 
+@pytest.mark.long
 def test_hooks_groups_sessions_and_keys_go_on(cluster):
     # Broken if a reader begins again or at the end, or if a key or a deletion is forgotten.
     endpoint = Endpoint(cluster)

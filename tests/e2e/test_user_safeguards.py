@@ -61,6 +61,7 @@ def test_a_client_id_rule_is_warned_of(broker):
     assert CLIENT_ID_WARNING not in works("user", "set", "lamp", "--subscribe", "lamps/%u", *admin(broker)).stderr
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 def test_a_client_id_rule_in_the_file_is_warned_of(tmp_path):
     # Broken if only the command warns of %c. The engine jetstream also has users in its file.
@@ -87,6 +88,7 @@ def test_the_command_asks_before_it_opens_the_cluster(broker):
     assert "warning: 'anonymous' was removed" in works(*remove).stderr and is_open(broker)
 
 
+@pytest.mark.long
 def test_the_page_asks_before_it_opens_the_cluster(broker):
     # Broken if two clicks open the cluster, or if the page shows a %c rule as if it kept devices apart.
     def remove_anonymous(reply):

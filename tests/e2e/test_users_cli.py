@@ -175,6 +175,7 @@ def test_credentials_in_a_file(closed, tmp_path):
     assert done.returncode == 5 and "gave up" in done.stderr and "login_refused" in done.stderr
 
 
+@pytest.mark.ci
 def test_a_subscription_is_logged_in_everywhere(three):
     # Broken if it ends when its broker does, or goes on when its user is gone.
     a, b, c = three.brokers

@@ -4,6 +4,8 @@ import pathlib
 import re
 import subprocess
 
+import pytest
+
 from charts import ON, iso, midnight, points
 from cluster import BIN, Cluster, clean_env, hearsay
 from releases import build
@@ -28,6 +30,7 @@ def list_variables(program: str) -> dict[str, set[str]]:
     return found
 
 
+@pytest.mark.ci
 def test_no_command_gains_the_variable_of_another_or_loses_its_own() -> None:
     # Broken if the same environment makes a command do something else after an upgrade.
     before, released, now = map(list_variables, (build("8c1487a7"), build("08899128"), BIN))

@@ -39,6 +39,7 @@ def rows(broker):
 # ---- brokers ---------------------------------------------------------------
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("old_first", [True, False], ids=["new-joins-old", "old-joins-new"])
 def test_both_in_one_cluster(cluster, earlier, old_first):
     # Broken if a cluster cannot be upgraded broker by broker: what one writes has to be on the
@@ -64,6 +65,7 @@ def test_both_in_one_cluster(cluster, earlier, old_first):
     assert b.poll("x", cursor=cursor)[0] == []
 
 
+@pytest.mark.ci
 def test_the_clients_of_an_earlier_broker(cluster):
     # Broken if a list that lacks the clients of a broker looks complete.
     new, old = group(cluster, BIN, build("6bad1acc"))
@@ -71,6 +73,7 @@ def test_the_clients_of_an_earlier_broker(cluster):
     assert "upgrade that broker" in old.cli("clients").stderr
 
 
+@pytest.mark.ci
 def test_qos_0_beside_a_broker_that_does_not_defer(cluster):
     # Broken if the earlier broker gets a flag that it does not know, or a message that our disk lacks.
     new, old = group(cluster, BIN, build("6bad1acc"))
@@ -86,6 +89,7 @@ def test_qos_0_beside_a_broker_that_does_not_defer(cluster):
     assert new.sqlite(query) == old.sqlite(query) == sent
 
 
+@pytest.mark.ci
 def test_all_versions_in_one_cluster(cluster):
     # Broken if all generations cannot work together while a slow upgrade lasts, or if a broker
     # whose program is replaced loses its place among them.
@@ -116,6 +120,7 @@ def topic_counts(broker):
                 dict(db.execute("SELECT topic, count(*) FROM messages GROUP BY topic")))
 
 
+@pytest.mark.long
 def test_counts_after_a_crash_with_many_topics(cluster):
     # Broken if kill -9 between two ranges of topics makes a count wrong.
     broker = Versioned(BIN, cluster.folder, free_ports(1)[0])
@@ -131,6 +136,7 @@ def test_counts_after_a_crash_with_many_topics(cluster):
     assert written == stored
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("commit", SCHEMAS)
 def test_its_file(cluster, commit):
     # Broken if an upgrade loses a message, an order or a cursor of the older file, or if the way
@@ -181,6 +187,7 @@ def test_its_file(cluster, commit):
     assert rows(broker.start())[:51] == after
 
 
+@pytest.mark.ci
 def test_a_file_with_every_kind_of_state(cluster):
     # Broken if an upgrade loses a user, a right, an MQTT session, the progress of a work group, a delayed
     # message or a retained one, or if it opens a closed broker.
@@ -236,6 +243,7 @@ def test_a_file_with_every_kind_of_state(cluster):
     assert [(m["body"], m["meta"]["delayed-id"]) for m in due] == [("due", delayed["id"])]
 
 
+@pytest.mark.ci
 def test_verify_counts_what_an_upgrade_would_hide(cluster):
     # Broken if messages vanish at an upgrade without a warning, because their meta has become a lifetime.
     broker = Versioned(build("6f0c75f"), cluster.folder, free_ports(1)[0])
@@ -252,6 +260,7 @@ def test_verify_counts_what_an_upgrade_would_hide(cluster):
     assert hearsay("verify", "--data", broker.data).stderr == ""
 
 
+@pytest.mark.ci
 def test_ages_outlive_an_earlier_broker(cluster):
     # Broken if going back to the release before ages were noted loses messages of a file that has
     # some, or if the way forward again does: 6f0c75f must leave the note alone and read the rest.
@@ -302,6 +311,7 @@ def test_each_schema_has_its_commit(broker):
     assert set(range(1, newest)) <= set(SCHEMAS.values())
 
 
+@pytest.mark.ci
 def test_statistics_beside_and_after_an_earlier_release(cluster):
     # Broken if the questions for rows disturb an earlier broker, or if an upgrade leaves out its log.
     old, new = group(cluster, build("7eb0908e"), BIN)
@@ -318,6 +328,7 @@ def test_statistics_beside_and_after_an_earlier_release(cluster):
     wait_for(lambda: charts.rows(old) == charts.rows(new), 90, "equal rows")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("commit", STATISTICS)
 def test_its_statistics(cluster, commit):
     # Broken if an upgrade, or the restore of an earlier release's backup, loses a row.
@@ -336,6 +347,7 @@ def test_its_statistics(cluster, commit):
     assert charts.rows(broker.start()) == expected
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("commit, args", [*((c, []) for c in SCHEMAS), *((c, charts.ON) for c in STATISTICS)])
 def test_the_way_back(cluster, commit, args):
     # Broken if a release does not start, or has lost something, after today's program has restored its backup.
@@ -372,6 +384,7 @@ def test_the_way_back(cluster, commit, args):
         subprocess.run([earlier, "backup", "--data", broker.data, backup], env=clean_env(), timeout=30, check=True)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("commit", BLOCKS)
 def test_its_blocks(cluster, commit):
     # Broken if an upgrade, or the restore of an earlier release's backup, loses a reading that is only in a block.
@@ -412,6 +425,7 @@ def run(binary, broker, command, *args, stdin=None):
     return done.stdout
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("old_broker", [True, False], ids=["new-commands", "old-commands"])
 def test_commands_of_another_version(cluster, earlier, tmp_path, old_broker):
     # Broken if a script that publishes, reads or looks has to be changed on the day that the broker
@@ -437,6 +451,7 @@ def test_commands_of_another_version(cluster, earlier, tmp_path, old_broker):
 # ---- users -----------------------------------------------------------------
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("commit", WITHOUT_USERS)
 def test_users_beside_an_earlier_broker(cluster, commit):
     # Broken if a broker that serves everybody joins one that has users, or if users are added beside it.
@@ -460,6 +475,7 @@ def test_users_beside_an_earlier_broker(cluster, commit):
     assert bodies(old) == []
 
 
+@pytest.mark.ci
 def test_alarms_wait_until_all_brokers_are_upgraded(cluster):
     # Broken if a broker that does not know the rights to $alarms/ gets a state.
     ports = free_ports(2)
@@ -477,6 +493,7 @@ def test_alarms_wait_until_all_brokers_are_upgraded(cluster):
     wait_for(lambda: old.http("GET", "/alarms").json()["alarms"], 20, "the alarm")
 
 
+@pytest.mark.ci
 def test_deny_rules_beside_an_earlier_broker(cluster):
     # Broken if a broker that ignores deny rules gets a user who has them, from a peer or from the command.
     def add(broker, *rules):
@@ -497,6 +514,7 @@ def test_deny_rules_beside_an_earlier_broker(cluster):
     wait_for(lambda: [user["subscribe"] for user in old.http("GET", "/users").json()["users"]] == [["#"]], 20, "the user")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("commit", WITHOUT_RANGES)
 def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, commit):
     # Broken if a broker that ignores `last` and `until` makes a command print the wrong messages.
@@ -507,6 +525,7 @@ def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, commit):
         assert (done.returncode, done.stdout) == (5, "") and "runs an older release" in done.stderr, done.stderr
 
 
+@pytest.mark.ci
 def test_an_upgrade_leaves_old_bodies_to_retention(cluster):
     # Broken if installing a new version erases history, or if later messages and later rules are spared, too.
     def kept():

@@ -112,6 +112,7 @@ def test_a_viewer_disturbs_no_mqtt_client(cluster, version):
         viewer.connect(will=("t", "gone"))
 
 
+@pytest.mark.long
 def test_a_viewer_has_no_rights_at_an_older_broker(cluster):
     # Broken if 0.3.0 lets a viewer use work groups, or keeps the role that the user had before.
     key, ports = os.path.join(cluster.folder, "cluster.key"), free_ports(2)
@@ -141,6 +142,7 @@ def test_a_viewer_has_no_rights_at_an_older_broker(cluster):
     assert [status(old, viewer, "GET", "/topics/t?last=1") for viewer in viewers] == [200, 200]
 
 
+@pytest.mark.long
 def test_the_page_adds_a_viewer_who_sees_each_view(cluster, tmp_path):
     # Broken if the button makes another kind of user, or a view refuses a viewer or offers it a change.
     broker = house.start_house(cluster, tmp_path, 60)

@@ -4,6 +4,8 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 from client import Client
 from cluster import curl, free_ports, hearsay, wait_for
 
@@ -51,6 +53,7 @@ def coordinator_line(status):
     return next((x for x in status.splitlines() if "coordinator" in x.lower()), "")
 
 
+@pytest.mark.timed
 def test_a_publish_is_heard_at_once(three):
     # Broken if delivery waits for a tick of gossip instead of following the push.
     subscriber = three.brokers[1].subscribe("stocks")

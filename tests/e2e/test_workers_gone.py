@@ -9,6 +9,8 @@ import pytest
 import cluster as harness
 from groups import done, make, show, take, wait_group, worker as mqtt_worker
 
+pytestmark = pytest.mark.long
+
 TAKES = {
     "http": b"POST /groups/g/take?wait=%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",
     "hold": b"POST /groups/g/take?wait=%d&hold=1 HTTP/1.1\r\nHost: localhost\r\n"
