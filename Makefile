@@ -134,7 +134,7 @@ $(BUILD)/src/front/http/http_page.o: $(BUILD)/gen/page.inc
 
 # The program is not linked while a route, packet or request type has no test of its access rights.
 $(BUILD)/hearsay: | $(BUILD)/gen/rights.stamp
-$(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/test_rights.py $(wildcard src/*/http/routes.def) \
+$(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/security/test_rights.py $(wildcard src/*/http/routes.def) \
                            src/codec/mqtt_packet.def src/front/json/request_types.def
 	@mkdir -p $(@D)
 	tools/check-rights && touch $@
@@ -198,7 +198,7 @@ fresh:
 # The T of make fuzz has a default of its own.
 page-load: $(BUILD)/hearsay
 	PAGE_SECONDS=$(if $(filter command environment,$(firstword $(origin T))),$(T),300) \
-	    /usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/e2e/test_page_load.py
+	    /usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/e2e/page/test_page_load.py
 .PHONY: page-load
 
 # With TSAN=1: those of the folders that have threads.

@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import charts
-from cluster import BIN, Http, wait_for
+from support import charts
+from support.cluster import BIN, Http, wait_for
 from kit import Fault
 from servers import MOSQUITTO, Hearsay, Peer
 

@@ -17,7 +17,7 @@ import tempfile
 import time
 
 import plant
-from cluster import BIN
+from support.cluster import BIN
 from kit import Fault, processor_s, say
 from servers import EVERYSEC, FLASHMQ, FLASHMQ_1, MOSQUITTO, NATS, NATS_MQTT, Bare, Hearsay
 

@@ -11,9 +11,8 @@ import statistics
 import time
 from pathlib import Path
 
-import charts
-import influx
-from cluster import Cluster, Http
+from support import charts, influx
+from support.cluster import Cluster, Http
 from kit import Results
 from readings_kit import DAY_MS, READINGS, START_MS, finish_work, open_broker, processor_seconds, read_house, wait_idle
 from readings_rivals import copy_rows, count_values, replay

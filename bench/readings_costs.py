@@ -12,9 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import charts
-from clocks import Machine
-from cluster import BIN, Broker, Cluster, Http, pause
+from support import charts
+from support.clocks import Machine
+from support.cluster import BIN, Broker, Cluster, Http, pause
 from kit import Results
 from readings_kit import (
     DAY_MS,

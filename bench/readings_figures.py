@@ -9,9 +9,9 @@ import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
-import charts
-from charts import DAY, HOUR
-from cluster import Broker, Http
+from support import charts
+from support.charts import DAY, HOUR
+from support.cluster import Broker, Http
 from kit import Results
 from readings_kit import READINGS, START_MS, finish_work, open_broker, read_trace, time_in_turns
 

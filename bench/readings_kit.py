@@ -1,4 +1,4 @@
-"""The messages, brokers and stopwatches of bench/readings.  The caller puts tests/e2e on the path."""
+"""The messages, brokers and stopwatches of bench/readings.  The caller puts tests on the path."""
 
 import contextlib
 import datetime
@@ -12,8 +12,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-import charts
-from cluster import BIN, Broker, Http, free_ports, pause
+from support import charts
+from support.cluster import BIN, Broker, Http, free_ports, pause
 
 DAY_MS = 86_400_000
 START_MS = charts.midnight(3) * 1000  # all recordings are moved to this day

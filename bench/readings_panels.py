@@ -9,8 +9,8 @@ import re
 import urllib.parse
 from pathlib import Path
 
-import charts
-from cluster import Http
+from support import charts
+from support.cluster import Http
 from kit import Results
 from readings_kit import DAY_MS, READINGS, START_MS, Server, finish_work, open_broker, read_house, time_in_turns
 from readings_rivals import (

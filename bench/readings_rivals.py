@@ -11,9 +11,8 @@ import urllib.parse
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-import charts
-import influx
-from cluster import ROOT, Http, free_ports, pause, port_is_free, wait_for
+from support import charts, influx
+from support.cluster import ROOT, Http, free_ports, pause, port_is_free, wait_for
 from kit import Results
 from readings_kit import (
     DAY_MS,

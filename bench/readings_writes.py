@@ -7,8 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
-import influx
-from cluster import Http
+from support import influx
+from support.cluster import Http
 from kit import Results
 from readings_kit import READINGS, open_broker
 

@@ -15,7 +15,7 @@ import sys
 import tempfile
 import time
 
-from cluster import BIN, Broker, free_ports, wait_for
+from support.cluster import BIN, Broker, free_ports, wait_for
 
 paths = {}  # the programs that the command line names, by their usual names
 

@@ -19,10 +19,10 @@ import threading
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-for folder in ("tests/chaos", "tests/e2e"):
+for folder in ("tests/chaos", "tests"):
     sys.path.insert(0, os.path.join(ROOT, folder))
 sys.dont_write_bytecode = True
-import cluster as harness  # noqa: E402
+from support import cluster as harness  # noqa: E402
 from kit import check_ids, say  # noqa: E402
 
 BROKERS = 3

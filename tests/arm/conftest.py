@@ -1,13 +1,13 @@
-"""These tests use the harness of tests/e2e.  `tests/arm/run across` starts them, with the program for armhf as BROKER_BIN."""
+"""These tests use the harness of tests/support.  `tests/arm/run across` starts them, with the program for armhf as BROKER_BIN."""
 
 import pathlib
 import sys
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
-import cluster as harness  # noqa: E402
+from support import cluster as harness  # noqa: E402
 
 
 @pytest.fixture

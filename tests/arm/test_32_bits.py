@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept, kept_without
-from cluster import hearsay, wait_for
-from disk import sqlite
+from support.clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept, kept_without
+from support.cluster import hearsay, wait_for
+from support.disk import sqlite
 
 PAGE_BYTES = 4096
 FOUR_GIB = 1 << 32

@@ -5,8 +5,8 @@ import random
 import shutil
 import subprocess
 
-from cluster import ROOT, clean_env, free_ports, wait_for
-from mqtt import Client, Wire, packet, subscribe
+from support.cluster import ROOT, clean_env, free_ports, wait_for
+from support.mqtt import Client, Wire, packet, subscribe
 
 PROGRAMS = [os.path.join(ROOT, "build", folder, "hearsay") for folder in ("", "armhf/emulated", "arm64/emulated")]
 # xxHash has other code for each of these lengths, and the last body travels in parts.  Bytes above 127 are negative

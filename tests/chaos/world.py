@@ -21,8 +21,8 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "e2e"))
-import cluster as harness  # noqa: E402
+sys.path.insert(0, os.path.dirname(HERE))
+from support import cluster as harness  # noqa: E402
 
 PORT = 3000
 HUB = "10.77.0.1"

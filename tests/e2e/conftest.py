@@ -5,14 +5,12 @@ import sys
 
 import pytest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+# Some tests run their own file as a program in a namespace, so child processes have to find `support`, too.
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, TESTS)
+os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [TESTS, os.environ.get("PYTHONPATH")]))
 
-import cluster as harness  # noqa: E402
-import described  # noqa: E402
-import disk  # noqa: E402
-import isolation  # noqa: E402
-import levels  # noqa: E402
-import nats  # noqa: E402
+from support import cluster as harness, described, disk, isolation, levels, nats  # noqa: E402
 
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
 # so goes on ignoring it; what is caught here is not ignored in what we start.

@@ -3,10 +3,9 @@ import sys
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-import cluster as harness  # noqa: E402
-import isolation  # noqa: E402
+from support import cluster as harness, isolation  # noqa: E402
 
 
 @pytest.fixture

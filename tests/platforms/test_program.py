@@ -16,9 +16,9 @@ import threading
 
 import pytest
 
-import nats
-from cluster import BIN, ROOT, Broker, clean_env, wait_for
-from endpoint import Endpoint
+from support import nats
+from support.cluster import BIN, ROOT, Broker, clean_env, wait_for
+from support.endpoint import Endpoint
 
 NOBODY = 65534
 PROCESSORS = {40: "arm", 62: "x86_64", 183: "aarch64"}

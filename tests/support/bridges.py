@@ -5,8 +5,8 @@ import signal
 import socket
 import urllib.parse
 
-from cluster import JETSTREAM, free_ports, wait_for
-from mqtt import WAIT, Wire, packet, text
+from support.cluster import JETSTREAM, free_ports, wait_for
+from support.mqtt import WAIT, Wire, packet, text
 
 CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK, UNSUBSCRIBE = 0x10, 0x20, 0x30, 0x40, 0x82, 0x90, 0xA2
 PINGREQ, PINGRESP = 0xC0, 0xD0

@@ -12,8 +12,8 @@ import threading
 import urllib.parse
 import urllib.request
 
-import levels
-from cluster import clean_env, free_ports, wait_for
+from support import levels
+from support.cluster import clean_env, free_ports, wait_for
 
 # Nothing is asked of its maker's hosts, or of any but this one.
 QUIET = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",

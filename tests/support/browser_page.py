@@ -8,9 +8,8 @@ import os
 import shutil
 import subprocess
 
-import levels
-import npm
-from cluster import SLOW, clean_env
+from support import levels, npm
+from support.cluster import SLOW, clean_env
 
 PHONE = {"viewport": {"width": 360, "height": 740}, "hasTouch": True, "isMobile": True}
 

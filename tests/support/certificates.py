@@ -4,7 +4,7 @@ import datetime
 import os
 import subprocess
 
-from clocks import HOUR
+from support.clocks import HOUR
 
 CA_CONFIG = """
 [ca]

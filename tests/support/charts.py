@@ -10,7 +10,7 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any
 
-from cluster import Broker, wait_for
+from support.cluster import Broker, wait_for
 
 ON = ["--statistics", "10y"]
 MINUTE, HOUR, DAY = 60, 3600, 86400

@@ -6,7 +6,7 @@ import subprocess
 import threading
 import time
 
-from cluster import BIN, ROOT, clean_env, wait_for
+from support.cluster import BIN, ROOT, clean_env, wait_for
 
 
 def broker_list(*brokers):
@@ -16,7 +16,7 @@ def broker_list(*brokers):
 
 def build_probe(name, folder):
     """Links tests/e2e/NAME.c with libhearsay, and returns the path of the program."""
-    program = os.path.join(folder, name)
+    program = os.path.join(folder, os.path.basename(name))
     archives = [f"build/lib{name}.a" for name in ("client", "io", "codec", "llhttp", "base")]
     if os.path.getsize(os.path.join(ROOT, "build", "libllhttp.a")) <= len("!<arch>\n"):
         archives.append("-lllhttp")  # the build uses that of the system

@@ -3,8 +3,8 @@
 import os
 import struct
 
-from cluster import wait_for
-from disk import preload
+from support.cluster import wait_for
+from support.disk import preload
 
 HOUR, DAY = 3600, 86400
 LOOKS_OFTEN = ["--retention-bytes", "1G"]  # once a second, not once a minute, for what is too old

@@ -1,6 +1,6 @@
 """Publishes with acks=0, so that a message is in memory but not yet on disk."""
 
-from cluster import Http
+from support.cluster import Http
 
 LONG_INTERVAL = ["--sync-interval", "10m"]
 SAVED_COMMITS = 30

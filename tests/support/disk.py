@@ -13,7 +13,7 @@ import tempfile
 
 import pytest
 
-from cluster import BIN, EMULATED, SLOW, clean_env, wait_for
+from support.cluster import BIN, EMULATED, SLOW, clean_env, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLONE_NEWNS = 0x00020000

@@ -23,7 +23,7 @@ import os
 import re
 import textwrap
 
-from cluster import ROOT
+from support.cluster import ROOT
 
 COMMAND = re.compile(
     r"\(?(curl|hearsay|nc|sqlite3|echo|printf|for|kill|cp|mv|rm|mkdir|python3|cd|make|git|ls|grep|tail|cc|sudo|cat"

@@ -6,7 +6,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from types import SimpleNamespace
 
-from cluster import wait_for
+from support.cluster import wait_for
 
 
 class Handler(BaseHTTPRequestHandler):

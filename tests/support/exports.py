@@ -4,7 +4,7 @@ import gzip
 import json
 import os
 
-from cluster import Broker, free_ports, hearsay
+from support.cluster import Broker, free_ports, hearsay
 
 OWN = ("id", "lamport", "origin", "time")  # of each broker
 

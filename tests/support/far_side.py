@@ -2,10 +2,10 @@
 
 import contextlib
 
-import nats
-from bridges import start
-from cluster import free_ports, wait_for
-from translation import run_mosquitto
+from support import nats
+from support.bridges import start
+from support.cluster import free_ports, wait_for
+from support.translation import run_mosquitto
 
 
 class Server:

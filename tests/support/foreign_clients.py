@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import threading
 
-from cluster import clean_env
+from support.cluster import clean_env
 
 WAIT = 120  # seconds: twenty processes of clients start at once, and each message waits for the disk
 

@@ -3,8 +3,8 @@
 import threading
 import time
 
-import cluster as harness
-from mqtt import Wire, packet, text
+from support import cluster as harness
+from support.mqtt import Wire, packet, text
 
 
 def call(broker, path, **wanted):

@@ -7,7 +7,7 @@ import pathlib
 import re
 import signal
 
-from cluster import ROOT, hearsay, wait_for
+from support.cluster import ROOT, hearsay, wait_for
 
 KEYS = [b"first key of 24 bytes...", b"second key of 24 bytes.."]
 SECRETS = ["whsec_" + base64.b64encode(key).decode() for key in KEYS]

@@ -8,9 +8,9 @@ import subprocess
 import time
 import zlib
 
-import charts
-from clocks import HOUR, Machine
-from cluster import BIN, ROOT, clean_env, free_ports, wait_for
+from support import charts
+from support.clocks import HOUR, Machine
+from support.cluster import BIN, ROOT, clean_env, free_ports, wait_for
 
 SENSOR, PLUG, CAMERA = "zigbee2mqtt/Living room sensor", "tele/tasmota_7A3F21/SENSOR", "frigate/front_door/person/snapshot"
 SWITCH, FIRMWARE = "stat/tasmota_7A3F21/POWER", "esphome/garage/firmware"

@@ -4,7 +4,7 @@ import contextlib
 import re
 import sqlite3
 
-from charts import DAY, ON, import_text, iso, midnight
+from support.charts import DAY, ON, import_text, iso, midnight
 
 START = midnight(100)
 KEEP = [*ON, "--readings", "10y"]

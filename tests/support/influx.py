@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from cluster import ROOT, Http, free_ports, port_is_free, wait_for
+from support.cluster import ROOT, Http, free_ports, port_is_free, wait_for
 
 INFLUXD = os.path.join(ROOT, "build/influxdb/usr/bin/influxd")
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}

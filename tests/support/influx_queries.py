@@ -4,8 +4,8 @@ import math
 import random
 from typing import Any
 
-from charts import iso
-from influx import Reading
+from support.charts import iso
+from support.influx import Reading
 
 MINUTE, HOUR, DAY = 60000, 3600000, 86400000
 CLIMATES = ["home/hall/climate", "home/living room/climate", "shed/climate"]

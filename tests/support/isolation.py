@@ -17,8 +17,8 @@ import sys
 
 import pytest
 
-import levels
-from disk import cannot, check
+from support import levels
+from support.disk import cannot, check
 
 CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1

@@ -9,8 +9,8 @@ import threading
 
 import pytest
 
-import nats
-from cluster import free_ports, pause, wait_for
+from support import nats
+from support.cluster import free_ports, pause, wait_for
 
 LINES = {"Content-Type": "application/x-ndjson"}
 RECOVERY_S = 90

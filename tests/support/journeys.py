@@ -2,9 +2,9 @@
 
 import pytest
 
-from lan import KEEPALIVED
-from machines import HAS_USERS
-from mosquitto_setups import PASSWORDS
+from support.lan import KEEPALIVED
+from support.machines import HAS_USERS
+from support.mosquitto_setups import PASSWORDS
 
 MOSQUITTO, FAILOVER, SITE, PI = (
     f"docs/guides/{name}.md" for name in ("MOSQUITTO", "FAILOVER", "SITE-AND-HUB", "RASPBERRY-PI")

@@ -10,8 +10,8 @@ import shutil
 import signal
 import subprocess
 
-from cluster import ROOT
-from machines import HAS_USERS, Machine, Network
+from support.cluster import ROOT
+from support.machines import HAS_USERS, Machine, Network
 
 UNPACKED = f"{ROOT}/build/keepalived"  # by `tools/setup --long`
 KEEPALIVED = shutil.which("keepalived", path=f"{UNPACKED}/usr/sbin:/usr/sbin")

@@ -3,9 +3,9 @@
 from pathlib import Path
 from types import SimpleNamespace
 
-from cluster import wait_for
-from raw import Closed
-from rights import MqttClient
+from support.cluster import wait_for
+from support.raw import Closed
+from support.rights import MqttClient
 
 
 def start(cluster, config="", **options):

@@ -14,9 +14,9 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, SLOW, clean_env, wait_for
-from documents import blocks, source
-from mosquitto import HOME, PROGRAM
+from support.cluster import BIN, SLOW, clean_env, wait_for
+from support.documents import blocks, source
+from support.mosquitto import HOME, PROGRAM
 
 # The root of a user namespace cannot become another user.
 HAS_USERS = open("/proc/self/uid_map").read().split()[2] != "1"

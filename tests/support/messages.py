@@ -4,7 +4,7 @@ import http.client
 import json
 import urllib.parse
 
-from raw import request
+from support.raw import request
 
 RETAIN = {"Hearsay-Retain": "1"}
 

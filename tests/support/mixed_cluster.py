@@ -3,12 +3,23 @@
 import pathlib
 import subprocess
 
-from charts import ON, midnight
-from cluster import Broker, Cluster, free_ports
-from releases import build
+from support.charts import ON, midnight
+from support.cluster import Broker, Cluster, free_ports
+from support.releases import build
 
 BRIEF = ["--retention", "1s"]
 RELEASE_0_3, RELEASE_0_4 = "8c1487a7", "08899128"
+
+
+class Versioned(Broker):
+    """A broker of some binary, that finds others by --join alone."""
+
+    def __init__(self, binary, folder, port, join=None):
+        super().__init__(folder, port, args=["--join", f"127.0.0.1:{join}"] if join else [])
+        self.binary = binary
+
+    def command(self):
+        return [self.binary, *super().command()[1:]]
 
 
 def add_old(cluster: Cluster, port: int) -> Versioned:
@@ -24,17 +35,6 @@ def import_year(broker: Versioned, topic: str) -> None:
     path.write_text("time,value\n" + "".join(f"{midnight(day)},{day}\n" for day in range(5, 365)))
     command = ["import", "--port", str(broker.port), "--history", "--topic", topic, str(path)]
     subprocess.run([broker.binary, *command], check=True, capture_output=True, timeout=60)
-
-
-class Versioned(Broker):
-    """A broker of some binary, that finds others by --join alone."""
-
-    def __init__(self, binary, folder, port, join=None):
-        super().__init__(folder, port, args=["--join", f"127.0.0.1:{join}"] if join else [])
-        self.binary = binary
-
-    def command(self):
-        return [self.binary, *super().command()[1:]]
 
 
 def group(cluster, *binaries):

@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 
-import cluster as harness
+from support import cluster as harness
 
 HOME = f"{harness.ROOT}/build/mosquitto/usr"  # where `tools/setup --tests` unpacks it
 PROGRAM = shutil.which("mosquitto", path=f"{HOME}/sbin:{os.environ['PATH']}:/usr/sbin")

@@ -6,7 +6,7 @@ import collections
 import hashlib
 import json
 
-from survey import Door
+from support.survey import Door
 
 # `refused` and `withheld` name the intended differences. Each maps a reason to a test for the callers that Hearsay
 # refuses, or for the deliveries that it does not make. Hearsay may never do more than Mosquitto.

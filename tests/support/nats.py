@@ -6,13 +6,13 @@ import signal
 import socket
 import subprocess
 
-import levels
-from cluster import JETSTREAM, ROOT, Cluster, free_ports, wait_for
+from support import levels
+from support.cluster import JETSTREAM, ROOT, Cluster, free_ports, wait_for
 
 SERVER = os.environ.get("NATS_SERVER", os.path.join(ROOT, "build", "nats-server", "usr", "sbin", "nats-server"))
 IS_INSTALLED = os.path.exists(SERVER)
 MISSING = "nats-server is not here: tools/setup --nats"
-os.environ.setdefault("LSAN_OPTIONS", f'print_suppressions=0:suppressions="{ROOT}/tests/e2e/libnats.supp"')
+os.environ.setdefault("LSAN_OPTIONS", f'print_suppressions=0:suppressions="{ROOT}/tests/support/libnats.supp"')
 
 
 class Server:

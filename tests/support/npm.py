@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from cluster import ROOT
+from support.cluster import ROOT
 
 
 def replace_file(source, target):
@@ -13,8 +13,8 @@ def replace_file(source, target):
 
 
 def install(name):
-    """The folder in build/ that has the files of tests/e2e/NAME and what its lock file names."""
-    source, folder = os.path.join(ROOT, "tests", "e2e", name), os.path.join(ROOT, "build", name)
+    """The folder in build/ that has the files of npm_packages/NAME and what its lock file names."""
+    source, folder = os.path.join(ROOT, "tests/support/npm_packages", name), os.path.join(ROOT, "build", name)
     os.makedirs(folder, exist_ok=True)
     with open(os.path.join(folder, "lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

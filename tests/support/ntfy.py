@@ -4,8 +4,8 @@ import json
 import os
 import subprocess
 
-from cluster import ROOT, Http, clean_env
-from hooks import write
+from support.cluster import ROOT, Http, clean_env
+from support.hooks import write
 
 NTFY = os.path.join(ROOT, "build", "ntfy", "bin", "ntfy")
 

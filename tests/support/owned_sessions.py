@@ -2,8 +2,8 @@
 
 import struct
 
-from mqtt import Wire, packet, subscribe, text
-from users import token
+from support.mqtt import Wire, packet, subscribe, text
+from support.users import token
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 RESUMED, NEW, REFUSED = (1, 0), (0, 0), (0, 5)

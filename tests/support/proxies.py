@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from cluster import ROOT, clean_env, free_ports
-from raw import request
+from support.cluster import ROOT, clean_env, free_ports
+from support.raw import request
 
 PLAIN = "location / { proxy_pass http://hearsay_brokers; }"
 

@@ -4,7 +4,7 @@ import http.client
 import json
 import socket
 
-from cluster import report_answer
+from support.cluster import report_answer
 
 # Of a GET whose parameters stand in its body.
 FORM = ("Content-Type", "application/x-www-form-urlencoded")

@@ -13,8 +13,8 @@ import shlex
 import signal
 import subprocess
 
-from cluster import BIN, ROOT, Http, clean_env, wait_for
-from documents import steps
+from support.cluster import BIN, ROOT, Http, clean_env, wait_for
+from support.documents import steps
 
 BROKER = re.compile(r"(build/)?hearsay broker(?!.*--check-config)")
 CLIENT = re.compile(r"curl|sqlite3|mosquitto_|\bnc |hearsay (?!broker|init|key|tls)")

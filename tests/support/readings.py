@@ -4,8 +4,8 @@ import contextlib
 import sqlite3
 from collections.abc import Iterator
 
-from charts import midnight, path_of, points, publish, query
-from cluster import Broker, Cluster, wait_for
+from support.charts import midnight, path_of, points, publish, query
+from support.cluster import Broker, Cluster, wait_for
 
 ON = ["--readings", "10y"]
 BRIEF = [*ON, "--retention", "1s"]

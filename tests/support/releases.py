@@ -1,4 +1,4 @@
-"""The programs of the commits in tests/earlier. Run as a script, this file builds them all."""
+"""The programs of the commits in tests/earlier. `python3 -m support.releases` builds them all."""
 
 import fcntl
 import os
@@ -7,8 +7,8 @@ import tempfile
 
 import pytest
 
-import levels
-from cluster import ROOT, clean_env
+from support import levels
+from support.cluster import ROOT, clean_env
 
 KEPT = os.path.join(ROOT, "build", "earlier")
 

@@ -2,7 +2,7 @@
 
 import os
 
-import cluster as harness
+from support import cluster as harness
 
 SHORT = ["--retention", "2s"]
 RULES = """

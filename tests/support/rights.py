@@ -6,9 +6,9 @@ import json
 import os
 import struct
 
-import mqtt
-from cluster import Http, hearsay
-from raw import Closed, Raw, request_bytes
+from support import mqtt
+from support.cluster import Http, hearsay
+from support.raw import Closed, Raw, request_bytes
 
 ADMIN_LOGIN = ("admin", "secret-of-admin")
 

@@ -2,7 +2,7 @@
 
 import re
 
-import described
+from support import described
 
 LINES = "Content-Type: application/x-ndjson\r\n"
 LINE = '{"topic":"rules/lines","body":"x"}\n'

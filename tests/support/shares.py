@@ -1,6 +1,6 @@
 """Waits until a cluster knows the members of a shared subscription."""
 
-import cluster as harness
+from support import cluster as harness
 
 SHARE = "$share/g/t/#"
 

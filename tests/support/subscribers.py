@@ -5,7 +5,7 @@ import json
 import socket
 import threading
 
-from cluster import wait_for
+from support.cluster import wait_for
 
 
 class Reader(threading.Thread):

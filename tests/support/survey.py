@@ -6,8 +6,8 @@ import socket
 import ssl
 import struct
 
-from cluster import wait_for
-from mqtt import WAIT, Wire, packet, text
+from support.cluster import wait_for
+from support.mqtt import WAIT, Wire, packet, text
 
 Door = collections.namedtuple("Door", "port ip tls websocket", defaults=("127.0.0.1", False, False))
 Caller = collections.namedtuple("Caller", "door user password certificate")

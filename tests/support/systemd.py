@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from cluster import ROOT
+from support.cluster import ROOT
 
 
 def source(name):

@@ -2,7 +2,7 @@
 import os
 import re
 
-import cluster as harness
+from support import cluster as harness
 
 
 def read_table(path):

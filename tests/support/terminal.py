@@ -5,7 +5,7 @@ import pty
 import select
 import subprocess
 
-from cluster import BIN, clean_env, wait_for
+from support.cluster import BIN, clean_env, wait_for
 
 
 class Terminal:

@@ -3,7 +3,7 @@
 import random
 import socket
 
-from cluster import free_ports
+from support.cluster import free_ports
 
 ALWAYS = ["--threads", "3", "--threads-always"]
 

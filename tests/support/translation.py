@@ -4,9 +4,9 @@ import contextlib
 import glob
 import subprocess
 
-from cluster import BIN, Broker, hearsay, wait_for
-from mosquitto import HOME, PROGRAM
-from mosquitto_setups import PASSWORDS
+from support.cluster import BIN, Broker, hearsay, wait_for
+from support.mosquitto import HOME, PROGRAM
+from support.mosquitto_setups import PASSWORDS
 
 LIBRARIES = {"LD_LIBRARY_PATH": ":".join(glob.glob(f"{HOME}/lib/*"))}
 PLUGINS = [path for usr in (HOME, "/usr") for path in glob.glob(f"{usr}/lib/*/mosquitto_dynamic_security.so")]

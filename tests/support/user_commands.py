@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from cluster import BIN, clean_env
+from support.cluster import BIN, clean_env
 
 
 def run(*args, stdin="", env=None, cwd=None):

@@ -5,7 +5,7 @@ import hashlib
 import json
 import os
 
-import cluster as harness
+from support import cluster as harness
 
 SECRET = {name: f"{name}-0123456789abcdef" for name in ("all", "reader", "writer", "monitor", "admin", "nothing")}
 

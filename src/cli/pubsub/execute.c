@@ -35,7 +35,7 @@ is_overridden(char *const own[OWN_VARIABLES], const char *text)
 }
 
 /* Returns this process's environment plus the message's variables, which replace any with the same
- * names. tests/e2e/test_manual.py reads the names from the calls below. */
+ * names. tests/e2e/manual/test_manual.py reads the names from the calls below. */
 static char **
 make_environment(const struct hearsay_message *m)
 {

@@ -1,5 +1,5 @@
 /* A device reports each minute, and the log is reread under another rule than its rows were made
- * with.  tests/e2e/test_time_rules.py has the causes of rereading. */
+ * with.  tests/e2e/history/test_time_rules.py has the causes of rereading. */
 #include "tests/readings_kit.h"
 
 #define STEPS_COUNT "SELECT total(count) FROM statistics WHERE seconds = 300 AND field = 'power'"

@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-import cluster as harness
-from bridges import reports, start
-from cluster import hearsay, wait_for
+from support import cluster as harness
+from support.bridges import reports, start
+from support.cluster import hearsay, wait_for
 
 pytestmark = pytest.mark.skipif(bool(harness.JETSTREAM), reason="the engine jetstream has no alarms")
 
@@ -68,7 +68,7 @@ def test_the_command_mutes_an_alarm(cluster):
 
 
 def test_the_recipes_of_the_guide_work(cluster):
-    guide = (pathlib.Path(__file__).parents[2] / "docs/guides/ALARM-RECIPES.md").read_text()
+    guide = pathlib.Path(harness.ROOT, "docs/guides/ALARM-RECIPES.md").read_text()
     lines = re.findall(r"^    (\[.*|\S+ = .*)", guide, re.M)
     broker = start(cluster, *(re.sub("^for = .*", "for = 50ms", line) for line in lines))
     broker.publish("home/bath/window", '{"contact":false}')

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-import disk
-from bridges import configure, reports, start
-from cluster import JsonSocket, free_ports, hearsay, wait_for
-from rights import MqttClient, add_user, ask, start_closed
+from support import disk
+from support.bridges import configure, reports, start
+from support.cluster import JsonSocket, free_ports, hearsay, wait_for
+from support.rights import MqttClient, add_user, ask, start_closed
 
 WARM = '[alarm "warm"]', "topic = room/+", "when = value('t') > 30"
 

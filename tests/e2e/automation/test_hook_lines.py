@@ -8,11 +8,11 @@ import time
 
 import pytest
 
-import influx
-from cluster import ROOT, Http, port_is_free, wait_for
-from endpoint import Endpoint
-from hooks import hook, recipe, reports, start
-from line_protocol import write
+from support import influx
+from support.cluster import ROOT, Http, port_is_free, wait_for
+from support.endpoint import Endpoint
+from support.hooks import hook, recipe, reports, start
+from support.line_protocol import write
 
 pytestmark = [pytest.mark.both_engines, pytest.mark.loopback_only]
 

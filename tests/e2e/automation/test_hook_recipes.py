@@ -8,12 +8,12 @@ import time
 
 import pytest
 
-from bridges import reports
-from cluster import JETSTREAM, Http, pause, wait_for
-from endpoint import Endpoint
-from hooks import hook, recipe, send_test, start, write
-from ntfy import NTFY, notifications, start_ntfy
-from rights import MqttClient
+from support.bridges import reports
+from support.cluster import JETSTREAM, Http, pause, wait_for
+from support.endpoint import Endpoint
+from support.hooks import hook, recipe, send_test, start, write
+from support.ntfy import NTFY, notifications, start_ntfy
+from support.rights import MqttClient
 
 pytestmark = pytest.mark.loopback_only
 

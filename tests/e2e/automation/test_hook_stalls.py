@@ -4,10 +4,10 @@ import threading
 
 import pytest
 
-from certificates import make_cert
-from cluster import wait_for
-from endpoint import Endpoint
-from hooks import hook, start
+from support.certificates import make_cert
+from support.cluster import wait_for
+from support.endpoint import Endpoint
+from support.hooks import hook, start
 
 pytestmark = pytest.mark.loopback_only
 

@@ -8,12 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import browser_page
-import npm
-from cluster import wait_for
-from endpoint import Endpoint
-from hooks import KEYS, NOBODY, SECRETS, hook, reload, reports, send_test, signature, start, write
-from rights import ADMIN_LOGIN, ask, authorization, start_closed
+from support import browser_page, npm
+from support.cluster import wait_for
+from support.endpoint import Endpoint
+from support.hooks import KEYS, NOBODY, SECRETS, hook, reload, reports, send_test, signature, start, write
+from support.rights import ADMIN_LOGIN, ask, authorization, start_closed
 
 pytestmark = pytest.mark.loopback_only
 

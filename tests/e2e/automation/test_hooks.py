@@ -13,14 +13,13 @@ import time
 
 import pytest
 
-import browser_page
-import npm
-from browser_page import PHONE, Page
-from certificates import make_cert, sign
-from cluster import ROOT, JsonSocket, clean_env, hearsay, wait_for
-from endpoint import Endpoint, head
-from hooks import KEYS, NOBODY, SECRETS, hook, recipe, reload, reports, signature, start, write
-from house import add_user
+from support import browser_page, npm
+from support.browser_page import PHONE, Page
+from support.certificates import make_cert, sign
+from support.cluster import ROOT, JsonSocket, clean_env, hearsay, wait_for
+from support.endpoint import Endpoint, head
+from support.hooks import KEYS, NOBODY, SECRETS, hook, recipe, reload, reports, signature, start, write
+from support.house import add_user
 
 pytestmark = pytest.mark.loopback_only
 

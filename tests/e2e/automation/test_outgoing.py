@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from certificates import make_cert
-from cluster import wait_for
-from endpoint import Endpoint
-from hooks import hook, reload, reports
-from listeners import start, wait_for_line
-from users import add
+from support.certificates import make_cert
+from support.cluster import wait_for
+from support.endpoint import Endpoint
+from support.hooks import hook, reload, reports
+from support.listeners import start, wait_for_line
+from support.users import add
 
 pytestmark = pytest.mark.loopback_only
 

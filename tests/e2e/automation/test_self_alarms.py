@@ -4,11 +4,11 @@ import os
 
 import pytest
 
-from certificates import make_cert
-from charts import path_of
-from cluster import hearsay, wait_for
-from endpoint import Endpoint
-from hooks import WATCHED, hook, reload, start, told
+from support.certificates import make_cert
+from support.charts import path_of
+from support.cluster import hearsay, wait_for
+from support.endpoint import Endpoint
+from support.hooks import WATCHED, hook, reload, start, told
 
 pytestmark = [pytest.mark.ci, pytest.mark.loopback_only]
 

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from bridges import (
+from support.bridges import (
     CONNACK,
     PUBACK,
     PUBLISH,
@@ -25,10 +25,10 @@ from bridges import (
     wait_bodies,
     wait_until,
 )
-from certificates import Authority
-from cluster import wait_for
-from documents import source
-from mqtt import Client, packet, text
+from support.certificates import Authority
+from support.cluster import wait_for
+from support.documents import source
+from support.mqtt import Client, packet, text
 
 pytestmark = pytest.mark.loopback_only
 PUBREC, PUBREL, PUBCOMP, DUP = 0x50, 0x62, 0x70, 8

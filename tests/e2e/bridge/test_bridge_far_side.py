@@ -7,7 +7,7 @@ import ssl
 
 import pytest
 
-from bridges import (
+from support.bridges import (
     CONNACK,
     PINGREQ,
     PINGRESP,
@@ -23,10 +23,10 @@ from bridges import (
     wait_bodies,
     wait_until,
 )
-from certificates import Authority
-from cluster import hearsay, wait_for
-from mqtt import Client, packet, text
-from users import add, digest
+from support.certificates import Authority
+from support.cluster import hearsay, wait_for
+from support.mqtt import Client, packet, text
+from support.users import add, digest
 
 pytestmark = pytest.mark.loopback_only
 SECRET = "never-to-be-shown"

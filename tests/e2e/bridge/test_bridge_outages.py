@@ -6,12 +6,12 @@ import shutil
 
 import pytest
 
-import nats
-from cluster import Relay, free_ports, wait_for
-from far_side import Server, make_far_side
-from mosquitto import PROGRAM
-from mqtt import V311, Client
-from translation import run_mosquitto, start_broker, translate
+from support import nats
+from support.cluster import Relay, free_ports, wait_for
+from support.far_side import Server, make_far_side
+from support.mosquitto import PROGRAM
+from support.mqtt import V311, Client
+from support.translation import run_mosquitto, start_broker, translate
 
 pytestmark = [pytest.mark.loopback_only, pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")]
 

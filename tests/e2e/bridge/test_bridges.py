@@ -8,12 +8,12 @@ import subprocess
 
 import pytest
 
-from bridges import Call, FarSide, bodies, configure, reports, section, start, wait_bodies, wait_until
-from certificates import Authority
-from cluster import BIN, free_ports, wait_for
-from mosquitto import PROGRAM, Mosquitto
-from mqtt import Client, packet, properties
-from reader import Reader
+from support.bridges import Call, FarSide, bodies, configure, reports, section, start, wait_bodies, wait_until
+from support.certificates import Authority
+from support.cluster import BIN, free_ports, wait_for
+from support.mosquitto import PROGRAM, Mosquitto
+from support.mqtt import Client, packet, properties
+from support.reader import Reader
 
 pytestmark = pytest.mark.loopback_only
 needs_mosquitto = pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")

@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
-import cluster as harness
-from mosquitto import HOME, PROGRAM, Mosquitto
-from mqtt import V311, Client, packet, properties, text
+from support import cluster as harness
+from support.mosquitto import HOME, PROGRAM, Mosquitto
+from support.mqtt import V311, Client, packet, properties, text
 
 PASSWD = shutil.which("mosquitto_passwd", path=f"{HOME}/bin:{os.environ['PATH']}")
 pytestmark = pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")

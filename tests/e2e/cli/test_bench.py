@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from cluster import BIN, ROOT, free_ports, hearsay, wait_for
+from support.cluster import BIN, ROOT, free_ports, hearsay, wait_for
 
 sys.path.append(os.path.join(ROOT, "bench"))
 from kit import fate  # noqa: E402

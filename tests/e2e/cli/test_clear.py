@@ -3,8 +3,8 @@ import json
 
 import pytest
 
-from messages import RETAIN, publish_lines
-from rights import HttpClient, add_user, ask, start_closed
+from support.messages import RETAIN, publish_lines
+from support.rights import HttpClient, add_user, ask, start_closed
 
 
 def retained_topics(broker):

@@ -12,11 +12,11 @@ import time
 
 import pytest
 
-from client import Client, Feeder, broker_list
-from cluster import BIN, clean_env, free_ports, hearsay, wait_for
-from cursors import Cursor, strange
-from disk import Shim, SmallDisk, flip_in, runs_as_root
-from peer import Peer, Stream, message
+from support.client import Client, Feeder, broker_list
+from support.cluster import BIN, clean_env, free_ports, hearsay, wait_for
+from support.cursors import Cursor, strange
+from support.disk import Shim, SmallDisk, flip_in, runs_as_root
+from support.peer import Peer, Stream, message
 
 PAGE = 1000  # messages: what a kill -9 may print again
 

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, clean_env, hearsay, wait_for
-from disk import Shim
-from exports import apart, export, fill, messages
+from support.cluster import BIN, clean_env, hearsay, wait_for
+from support.disk import Shim
+from support.exports import apart, export, fill, messages
 
 
 def copy(old, new, *args, code=0):

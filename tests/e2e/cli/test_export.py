@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, SLOW, clean_env, hearsay, wait_for
-from exports import apart, export, fill, messages
-from terminal import Terminal
+from support.cluster import BIN, SLOW, clean_env, hearsay, wait_for
+from support.exports import apart, export, fill, messages
+from support.terminal import Terminal
 
 PEAK = "import os, sys; print(os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:]), 0)[2].ru_maxrss)"  # in KiB
 

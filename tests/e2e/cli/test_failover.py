@@ -12,8 +12,8 @@ from collections import Counter
 
 import pytest
 
-from client import Client, Feeder, broker_list
-from cluster import SLOW, free_ports, hearsay, wait_for
+from support.client import Client, Feeder, broker_list
+from support.cluster import SLOW, free_ports, hearsay, wait_for
 
 FAST = 6 if SLOW else 2  # seconds: what is promised after a kill -9
 

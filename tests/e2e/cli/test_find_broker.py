@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, ROOT, free_ports, hearsay, wait_for
+from support.cluster import BIN, ROOT, free_ports, hearsay, wait_for
 
 USAGE, UNREACHABLE, REFUSED = 2, 3, 5
 WITHOUT_BROKER = {"init", "broker", "tls", "key", "invite", "join"}

@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
-from client import Client
-from cluster import BIN, clean_env, hearsay, wait_for
-from terminal import Terminal
+from support.client import Client
+from support.cluster import BIN, clean_env, hearsay, wait_for
+from support.terminal import Terminal
 
 HOSTILE = ["$(touch pwned)", "`touch pwned`", "; touch pwned", "' ; touch pwned ; '", '"; touch pwned; "',
            "| touch pwned", "\n touch pwned\n", "--help"]

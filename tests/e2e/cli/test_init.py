@@ -6,11 +6,11 @@ import types
 
 import pytest
 
-import npm
-from cluster import BIN, clean_env, hearsay
-from mqtt import V311, Client
-from terminal import Terminal
-from translation import start_broker
+from support import npm
+from support.cluster import BIN, clean_env, hearsay
+from support.mqtt import V311, Client
+from support.terminal import Terminal
+from support.translation import start_broker
 
 pytestmark = pytest.mark.loopback_only
 MQTT = types.SimpleNamespace(ip="127.0.0.1", port=1883)

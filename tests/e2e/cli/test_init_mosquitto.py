@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-from cluster import hearsay, wait_for
-from mosquitto import PROGRAM
-from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS, client, dynamic, role
-from survey import CERTIFICATES, Caller, Door, Visitor, survey
-from translation import run_mosquitto, start_broker, translate, write_files
+from support.cluster import hearsay, wait_for
+from support.mosquitto import PROGRAM
+from support.mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS, client, dynamic, role
+from support.survey import CERTIFICATES, Caller, Door, Visitor, survey
+from support.translation import run_mosquitto, start_broker, translate, write_files
 
 pytestmark = pytest.mark.loopback_only
 

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from cluster import SLOW, hearsay
-from machines import HAS_USERS
+from support.cluster import SLOW, hearsay
+from support.machines import HAS_USERS
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not HAS_USERS or SLOW, reason="it needs root, and a sanitizer cannot trace a change of user")

@@ -1,5 +1,5 @@
 """Input that is easy to misjudge: the command does what was meant, or names the real cause."""
-from cluster import hearsay
+from support.cluster import hearsay
 
 
 def test_semicolons_between_brokers():

@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from cluster import hearsay
+from support.cluster import hearsay
 
 # The names that Mosquitto 2.1.2 accepts, including those that its manual has dropped.
 DIRECTIVES = """

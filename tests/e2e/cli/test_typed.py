@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from client import Client, broker_list
-from cluster import BIN, clean_env, free_ports, hearsay
-from raw import Raw
-from terminal import Terminal
+from support.client import Client, broker_list
+from support.cluster import BIN, clean_env, free_ports, hearsay
+from support.raw import Raw
+from support.terminal import Terminal
 
 MARK = b"\xef\xbb\xbf"
 

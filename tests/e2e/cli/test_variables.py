@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from charts import ON, iso, midnight, points
-from cluster import BIN, Cluster, clean_env, hearsay
-from releases import build
+from support.charts import ON, iso, midnight, points
+from support.cluster import BIN, Cluster, clean_env, hearsay
+from support.releases import build
 
 CONNECTION = {"host", "port", "broker", "cafile", "user", "credentials"}
 

@@ -9,9 +9,9 @@ import time
 
 import pytest
 
-from cluster import free_ports, wait_for
-from peer import Peer
-from raw import Raw, publish, request, request_bytes
+from support.cluster import free_ports, wait_for
+from support.peer import Peer
+from support.raw import Raw, publish, request, request_bytes
 
 LINES = ("Content-Type", "application/x-ndjson")
 

@@ -6,10 +6,10 @@ import pathlib
 
 import pytest
 
-import releases
-from cluster import BIN, free_ports, wait_for
-from endpoint import Endpoint
-from mqtt import Client
+from support import releases
+from support.cluster import BIN, free_ports, wait_for
+from support.endpoint import Endpoint
+from support.mqtt import Client
 
 pytestmark = pytest.mark.loopback_only
 

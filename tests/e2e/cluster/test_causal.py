@@ -7,10 +7,10 @@ import time
 
 import pytest
 
-from cluster import SLOW, JsonSocket, hearsay, wait_for
-from cursors import Cursor, strange
-from peer import Peer, Stream
-from raw import Raw, publish, request, request_bytes
+from support.cluster import SLOW, JsonSocket, hearsay, wait_for
+from support.cursors import Cursor, strange
+from support.peer import Peer, Stream
+from support.raw import Raw, publish, request, request_bytes
 
 ADDR = ("127.0.0.1", 9)  # below every broker: nobody waits for it to lead
 KEEP = ["--retention", "0"]  # what the peer sends is years old

@@ -8,8 +8,8 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept, kept_without
-from cluster import free_ports, wait_for
+from support.clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept, kept_without
+from support.cluster import free_ports, wait_for
 
 TIME = r"\d{4}-\d\d-\d\dT[\d:.]+(?=Z)"
 

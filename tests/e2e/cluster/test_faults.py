@@ -10,8 +10,8 @@ import threading
 
 import pytest
 
-from cluster import Http, copy_file, wait_for
-from load import Worker
+from support.cluster import Http, copy_file, wait_for
+from support.load import Worker
 
 
 class Load:

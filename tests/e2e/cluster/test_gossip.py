@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from cluster import SLOW, free_ports, wait_for
+from support.cluster import SLOW, free_ports, wait_for
 
 IDLE_WINDOW = 5.5  # a whole HEADS leaves every 5 s
 

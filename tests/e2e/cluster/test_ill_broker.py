@@ -8,15 +8,12 @@ import time
 
 import pytest
 
-import browser_page
-import groups
-import mqtt
-import npm
-from cluster import SLOW, free_ports, hearsay, pause, wait_for
-from disk import MiB, Shim, SmallDisk
-from endpoint import Endpoint
-from hooks import hook, reload, reports, start, write
-from messages import bodies
+from support import browser_page, groups, mqtt, npm
+from support.cluster import SLOW, free_ports, hearsay, pause, wait_for
+from support.disk import MiB, Shim, SmallDisk
+from support.endpoint import Endpoint
+from support.hooks import hook, reload, reports, start, write
+from support.messages import bodies
 
 pytestmark = pytest.mark.loopback_only
 

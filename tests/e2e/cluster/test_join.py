@@ -8,10 +8,10 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, Broker, clean_env, hearsay, wait_for
-from mosquitto_setups import LOGIN
-from terminal import Terminal
-from translation import translate
+from support.cluster import BIN, Broker, clean_env, hearsay, wait_for
+from support.mosquitto_setups import LOGIN
+from support.terminal import Terminal
+from support.translation import translate
 
 pytestmark = pytest.mark.loopback_only
 BEGIN, END = "-----BEGIN HEARSAY INVITATION-----\n", "-----END HEARSAY INVITATION-----\n"

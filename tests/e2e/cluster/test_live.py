@@ -12,9 +12,9 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, JETSTREAM, Http, clean_env, curl, free_ports, wait_for
-from mqtt import Wire, packet, subscribe, text
-from retention import RULES, ruled
+from support.cluster import BIN, JETSTREAM, Http, clean_env, curl, free_ports, wait_for
+from support.mqtt import Wire, packet, subscribe, text
+from support.retention import RULES, ruled
 
 
 @pytest.fixture

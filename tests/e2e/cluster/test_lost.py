@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from peer import HEADS_FULL, Peer, Stream, message
+from support.peer import HEADS_FULL, Peer, Stream, message
 
 
 def gap_after(broker, cursor, link):

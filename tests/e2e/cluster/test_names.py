@@ -14,9 +14,9 @@ import time
 import pytest
 import yaml
 
-import bridges
-from cluster import ROOT, Cluster, free_ports, hearsay, wait_for
-from disk import cannot
+from support import bridges
+from support.cluster import ROOT, Cluster, free_ports, hearsay, wait_for
+from support.disk import cannot
 
 NAME = "broker1.example.org"
 

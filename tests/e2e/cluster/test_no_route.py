@@ -2,8 +2,8 @@
 
 import pytest
 
-from bridges import reports, section, start
-from cluster import cluster_key, wait_for
+from support.bridges import reports, section, start
+from support.cluster import cluster_key, wait_for
 
 pytestmark = pytest.mark.loopback_only
 ELSEWHERE = "192.0.2.1:3000"

@@ -9,11 +9,27 @@ from types import SimpleNamespace
 
 import pytest
 
-import cluster as harness
-import peer
-from cluster import SLOW, wait_for
-from peer import (COPY, DUPLICATE, FORGOTTEN, FULL, HEADS_FULL, MALFORMED, NO_TOKEN, SELF, STAMP_MAX,
-                  U63_MAX, VERSION, Peer, Stream, encode, message, push, sealed)
+from support import cluster as harness, peer
+from support.cluster import SLOW, wait_for
+from support.peer import (
+    COPY,
+    DUPLICATE,
+    FORGOTTEN,
+    FULL,
+    HEADS_FULL,
+    MALFORMED,
+    NO_TOKEN,
+    SELF,
+    STAMP_MAX,
+    U63_MAX,
+    VERSION,
+    Peer,
+    Stream,
+    encode,
+    message,
+    push,
+    sealed,
+)
 
 # Lower than every broker, so that nobody waits for it to lead; nobody listens there.
 ADDR = ("127.0.0.1", 9)

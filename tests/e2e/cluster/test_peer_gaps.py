@@ -4,9 +4,8 @@ import time
 
 import pytest
 
-import cluster as harness
-import peer
-from peer import HEADS_FULL, Peer, Stream, message
+from support import cluster as harness, peer
+from support.peer import HEADS_FULL, Peer, Stream, message
 
 ADDR = ("127.0.0.9", 9)
 

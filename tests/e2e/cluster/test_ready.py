@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from cluster import Http, free_ports, wait_for
+from support.cluster import Http, free_ports, wait_for
 
 MANY = 120_000
 

@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from cluster import BIN, free_ports, wait_for
-from messages import post_lines
-from mixed_cluster import Versioned, group
-from mqtt import Client
-from peer import Peer, Stream, message
-from raw import Raw, request
-from releases import build
-from retention import SHORT
+from support.cluster import BIN, free_ports, wait_for
+from support.messages import post_lines
+from support.mixed_cluster import Versioned, group
+from support.mqtt import Client
+from support.peer import Peer, Stream, message
+from support.raw import Raw, request
+from support.releases import build
+from support.retention import SHORT
 
 TOPIC = "$hearsay/records"
 CAN_RECORDS = 16

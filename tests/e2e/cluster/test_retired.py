@@ -5,8 +5,8 @@ import random
 import sqlite3
 import time
 
-from cluster import JsonSocket, wait_for
-from cursors import Cursor, strange
+from support.cluster import JsonSocket, wait_for
+from support.cursors import Cursor, strange
 
 STREAMS, DAY_MS = 5000, 86_400_000
 

@@ -4,14 +4,13 @@ import json
 
 import pytest
 
-import bridges
-import releases
-from clocks import DAY, LOOKS_OFTEN, Machine
-from cluster import BIN, hearsay, wait_for
-from cursors import Cursor
-from endpoint import Endpoint
-from groups import done, make, take
-from mqtt import Client, properties
+from support import bridges, releases
+from support.clocks import DAY, LOOKS_OFTEN, Machine
+from support.cluster import BIN, hearsay, wait_for
+from support.cursors import Cursor
+from support.endpoint import Endpoint
+from support.groups import done, make, take
+from support.mqtt import Client, properties
 
 pytestmark = [pytest.mark.long, pytest.mark.loopback_only]
 

@@ -16,12 +16,12 @@ import time
 
 import pytest
 
-from cluster import hearsay, wait_for
-from disk import preload
-from fleet import Fleet
-from journeys import DATA, SHARED, needs_keepalived
-from lan import Lan
-from machines import AS_SERVICE, HAS_USERS, from_guide
+from support.cluster import hearsay, wait_for
+from support.disk import preload
+from support.fleet import Fleet
+from support.journeys import DATA, SHARED, needs_keepalived
+from support.lan import Lan
+from support.machines import AS_SERVICE, HAS_USERS, from_guide
 
 pytestmark = pytest.mark.loopback_only
 FAILOVER, CLUSTER = "docs/guides/FAILOVER.md", "docs/operation/CLUSTER.md"

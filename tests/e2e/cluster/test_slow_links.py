@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster import wait_for
-from peer import CAN_PART, GIVEN_UP, MALFORMED, NO_TOKEN, PUSH, Peer, Stream, encode, parts, push
+from support.cluster import wait_for
+from support.peer import CAN_PART, GIVEN_UP, MALFORMED, NO_TOKEN, PUSH, Peer, Stream, encode, parts, push
 
 ADDR = ("127.0.0.1", 9)  # lower than every broker; nobody listens there
 LARGE = "x" * (1 << 20)

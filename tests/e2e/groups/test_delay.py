@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-import cluster as harness
-from messages import bodies
-from users import SECRET, add, basic, change, digest, token
+from support import cluster as harness
+from support.messages import bodies
+from support.users import SECRET, add, basic, change, digest, token
 
 
 def later(broker, topic, body, **headers):

@@ -8,11 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import cluster as harness
-from client import Client
-from clocks import HOUR, Machine
-from groups import Workers, call, done, make, show, take, wait_group
-from retention import ruled
+from support import cluster as harness
+from support.client import Client
+from support.clocks import HOUR, Machine
+from support.groups import Workers, call, done, make, show, take, wait_group
+from support.retention import ruled
 
 
 @pytest.mark.long

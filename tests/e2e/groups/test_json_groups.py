@@ -7,11 +7,11 @@ import time
 
 import pytest
 
-import cluster as harness
-from disk import Shim
-from groups import call
-from load import Worker as Thread
-from raw import Raw
+from support import cluster as harness
+from support.disk import Shim
+from support.groups import call
+from support.load import Worker as Thread
+from support.raw import Raw
 
 
 class Worker(Raw):

@@ -1,10 +1,10 @@
 """MQTT clients as the workers of a group: docs/reference/WORK.md."""
 import pytest
 
-import cluster as harness
-from groups import make, show, worker
-from mqtt import V311, Client, packet, text
-from users import SECRET, add, change, digest
+from support import cluster as harness
+from support.groups import make, show, worker
+from support.mqtt import V311, Client, packet, text
+from support.users import SECRET, add, change, digest
 
 PUBACK, REFUSED = 0x40, b"\x80"
 

@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-import cluster as harness
-from groups import done, make, show, take, wait_group, worker as mqtt_worker
+from support import cluster as harness
+from support.groups import done, make, show, take, wait_group, worker as mqtt_worker
 
 pytestmark = pytest.mark.long
 

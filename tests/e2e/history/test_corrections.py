@@ -12,14 +12,27 @@ from typing import Any
 
 import pytest
 
-import bridges
-import influx
-from browser_page import Page
-from charts import DAY, HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, series, settle
-from clocks import Machine
-from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
-from mixed_cluster import add_old
-from terminal import Terminal
+from support import bridges, influx
+from support.browser_page import Page
+from support.charts import (
+    DAY,
+    HOUR,
+    ON,
+    import_text,
+    iso,
+    listed,
+    midnight,
+    path_of,
+    points,
+    publish,
+    query,
+    series,
+    settle,
+)
+from support.clocks import Machine
+from support.cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
+from support.mixed_cluster import add_old
+from support.terminal import Terminal
 
 KEPT = ["--readings", "10y"]
 START = midnight(4)

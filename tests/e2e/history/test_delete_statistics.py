@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from browser_page import Page
-from charts import (
+from support.browser_page import Page
+from support.charts import (
     DAY,
     HOUR,
     ON,
@@ -27,12 +27,12 @@ from charts import (
     settle,
     status,
 )
-from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
-from deletion import bodies, delete
-from disk import MiB, SmallDisk, runs_as_root
-from mixed_cluster import Versioned
-from releases import build
-from terminal import Terminal
+from support.cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
+from support.deletion import bodies, delete
+from support.disk import MiB, SmallDisk, runs_as_root
+from support.mixed_cluster import Versioned
+from support.releases import build
+from support.terminal import Terminal
 
 
 @pytest.fixture

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-import house
-from browser_page import Page, save_table
-from charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
-from cluster import Cluster, free_ports, wait_for
-from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
-from mixed_cluster import add_old, import_year
+from support import house
+from support.browser_page import Page, save_table
+from support.charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
+from support.cluster import Cluster, free_ports, wait_for
+from support.deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
+from support.mixed_cluster import add_old, import_year
 
 START = midnight(3)
 

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from charts import ON, import_text, listed, points, publish, rows
-from client import Client
-from cluster import Broker, Cluster, free_ports
+from support.charts import ON, import_text, listed, points, publish, rows
+from support.client import Client
+from support.cluster import Broker, Cluster, free_ports
 
 YEAR = "since=2024-01-01&until=2025-01-01&step=1h&"
 NOON = "2024-05-06T12:00:00.000Z"

@@ -1,6 +1,6 @@
 """Broken if an import of line protocol mixes series, or keeps them apart from those of /write."""
 
-from line_protocol import OLD, select, start, write
+from support.line_protocol import OLD, select, start, write
 
 NS = OLD * 10**9
 

@@ -2,7 +2,7 @@
 
 import time
 
-from cluster import Broker, Cluster
+from support.cluster import Broker, Cluster
 
 
 def test_a_table_without_a_clear_body_publishes_nothing(broker: Broker) -> None:

@@ -2,9 +2,9 @@
 
 import pytest
 
-from charts import DAY, HOUR, ON, import_text, iso, listed, midnight, points, publish, settle
-from cluster import BIN, Broker, Cluster, wait_for
-from releases import build
+from support.charts import DAY, HOUR, ON, import_text, iso, listed, midnight, points, publish, settle
+from support.cluster import BIN, Broker, Cluster, wait_for
+from support.releases import build
 
 START, QUARTER = midnight(3), 900
 

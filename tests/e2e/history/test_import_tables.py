@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from charts import ON, import_text, listed, midnight, points
-from cluster import BIN, Broker, Cluster, wait_for
+from support.charts import ON, import_text, listed, midnight, points
+from support.cluster import BIN, Broker, Cluster, wait_for
 
 START = int(midnight(100))
 POWER = "Time UTC;power;note\n20.05.2025 10:00;950 W;\n20.05.2025 11:00;1,9 kW;\x1b[2J\n"

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-import rights
-from charts import HOUR, ON, import_text, iso, midnight, publish, settle
-from cluster import Broker, Cluster, Http, wait_for
-from influx import FORM, ask, influxd, lines_of, need, rows, write
+from support import rights
+from support.charts import HOUR, ON, import_text, iso, midnight, publish, settle
+from support.cluster import Broker, Cluster, Http, wait_for
+from support.influx import FORM, ask, influxd, lines_of, need, rows, write
 
 
 @pytest.fixture

@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from charts import ON, import_text, settle
-from cluster import Cluster, Http, pause
-from influx import ask, influxd, is_alike, lines_of, publish_late, write
-from influx_queries import CLIMATES, DAY, HOUR, MINUTE, PLAIN, PLUGS, Queries, make_readings
+from support.charts import ON, import_text, settle
+from support.cluster import Cluster, Http, pause
+from support.influx import ask, influxd, is_alike, lines_of, publish_late, write
+from support.influx_queries import CLIMATES, DAY, HOUR, MINUTE, PLAIN, PLUGS, Queries, make_readings
 
 COUNT = int(os.environ.get("INFLUX_QUERIES", "1500"))
 Pair = tuple[Http, Http]

@@ -10,11 +10,10 @@ from typing import Any
 
 import pytest
 
-import bridges
-import rights
-from charts import ON, import_text, midnight, publish, settle
-from cluster import Broker, Cluster, Http, wait_for
-from influx import ask, influxd, is_alike, rows, write
+from support import bridges, rights
+from support.charts import ON, import_text, midnight, publish, settle
+from support.cluster import Broker, Cluster, Http, wait_for
+from support.influx import ask, influxd, is_alike, rows, write
 
 READINGS = [*ON, "--readings", "10y"]
 START = midnight(400)

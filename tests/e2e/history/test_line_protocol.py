@@ -9,11 +9,11 @@ import time
 
 import pytest
 
-import charts
-from cluster import JETSTREAM, wait_for
-from disk import SmallDisk, runs_as_root
-from line_protocol import OLD, select, start, write
-from rights import add_user, ask, authorization, start_closed
+from support import charts
+from support.cluster import JETSTREAM, wait_for
+from support.disk import SmallDisk, runs_as_root
+from support.line_protocol import OLD, select, start, write
+from support.rights import add_user, ask, authorization, start_closed
 
 GZIP = {"Content-Encoding": "gzip"}
 

@@ -6,12 +6,11 @@ import sys
 
 import pytest
 
-import influx
-import npm
-from cluster import ROOT, Http, clean_env
-from influx import is_alike
-from line_protocol import OLD, start
-from rights import add_user, ask, start_closed
+from support import influx, npm
+from support.cluster import ROOT, Http, clean_env
+from support.influx import is_alike
+from support.line_protocol import OLD, start
+from support.rights import add_user, ask, start_closed
 
 pytestmark = pytest.mark.ci
 

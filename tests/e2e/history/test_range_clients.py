@@ -8,10 +8,10 @@ import threading
 
 import pytest
 
-import nats
-from client import Client, broker_list, build_probe
-from cluster import hearsay, wait_for
-from terminal import Terminal
+from support import nats
+from support.client import Client, broker_list, build_probe
+from support.cluster import hearsay, wait_for
+from support.terminal import Terminal
 
 COUNT = 2500  # three pages
 NUMBERS = [str(i) for i in range(COUNT)]
@@ -92,7 +92,7 @@ def test_the_library_continues_a_range_at_another_broker(cluster, tmp_path):
     first, second = cluster.make(2)
     publish_lines(first, "n", range(9))
     wait_for(lambda: len(second.read_all()) == 9)
-    probe = subprocess.Popen([build_probe("range_probe", tmp_path), broker_list(first, second)],
+    probe = subprocess.Popen([build_probe("history/range_probe", tmp_path), broker_list(first, second)],
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     cluster.closers.append(probe.kill)
     assert [probe.stdout.readline() for _ in range(2)] == ["8\n", "7\n"]

@@ -14,9 +14,9 @@ from datetime import datetime, timezone
 
 import pytest
 
-from clocks import DAY, HOUR, Machine
-from cluster import Cluster, free_ports, wait_for
-from ranges import ask, get, read_range
+from support.clocks import DAY, HOUR, Machine
+from support.cluster import Cluster, free_ports, wait_for
+from support.ranges import ask, get, read_range
 
 # Each filter, and the GLOB that selects the same topics.
 FILTERS = {"room/3": "room/3", "room/+": "room/*", "rare": "rare", "meter": "meter", "#": "*", "none": "none"}

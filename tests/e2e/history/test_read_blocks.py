@@ -6,8 +6,8 @@ import subprocess
 import sys
 import time
 
-from charts import HOUR, ON, path_of, publish, settle
-from cluster import ROOT, Cluster
+from support.charts import HOUR, ON, path_of, publish, settle
+from support.cluster import ROOT, Cluster
 
 
 def test_the_example_prints_what_was_published(cluster: Cluster) -> None:

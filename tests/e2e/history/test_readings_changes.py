@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 
-from charts import path_of, points, query, settle
-from clocks import Machine
-from cluster import Broker, Cluster, wait_for
-from readings import ON, VALUES, make_without_log, opened, values
+from support.charts import path_of, points, query, settle
+from support.clocks import Machine
+from support.cluster import Broker, Cluster, wait_for
+from support.readings import ON, VALUES, make_without_log, opened, values
 
 pytestmark = pytest.mark.ci
 

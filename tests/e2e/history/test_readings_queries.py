@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-import bridges
-from charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
-from clocks import LOOKS_OFTEN, Machine
-from cluster import Cluster, Http, wait_for
-from influx import ask, rows
+from support import bridges
+from support.charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
+from support.clocks import LOOKS_OFTEN, Machine
+from support.cluster import Cluster, Http, wait_for
+from support.influx import ask, rows
 
 READINGS = [*ON, "--readings", "10y"]
 

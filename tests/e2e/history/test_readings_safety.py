@@ -8,13 +8,13 @@ import time
 
 import pytest
 
-import bridges
-from browser_page import Page
-from charts import DAY, path_of, points, query, settle, status
-from clocks import Machine
-from cluster import Broker, Cluster, hearsay, wait_for
-from mqtt import V311, Client
-from readings import BRIEF, ON, VALUES, make_without_log, opened, publish_values, stored, values
+from support import bridges
+from support.browser_page import Page
+from support.charts import DAY, path_of, points, query, settle, status
+from support.clocks import Machine
+from support.cluster import Broker, Cluster, hearsay, wait_for
+from support.mqtt import V311, Client
+from support.readings import BRIEF, ON, VALUES, make_without_log, opened, publish_values, stored, values
 
 QUICK = ["readings = 10y", "sync-interval = 0"]
 

@@ -11,11 +11,11 @@ import urllib.parse
 
 import pytest
 
-import influx
-from charts import HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, rows, settle
-from cluster import clean_env, free_ports, hearsay, wait_for
-from imports import START, damage_bytes, import_values
-from releases import build
+from support import influx
+from support.charts import HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, rows, settle
+from support.cluster import clean_env, free_ports, hearsay, wait_for
+from support.imports import START, damage_bytes, import_values
+from support.releases import build
 
 KEEP = [*ON, "--readings", "10y"]
 TITLES = "time,topic,field,value,stored_as\n"

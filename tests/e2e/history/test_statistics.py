@@ -7,10 +7,26 @@ import time
 
 import pytest
 
-import bridges
-from charts import DAY, HOUR, MINUTE, ON, import_text, iso, listed, midnight, path_of, points, publish, query, series, settle, status
-from clocks import Machine
-from cluster import Broker, Cluster, free_ports, wait_for
+from support import bridges
+from support.charts import (
+    DAY,
+    HOUR,
+    MINUTE,
+    ON,
+    import_text,
+    iso,
+    listed,
+    midnight,
+    path_of,
+    points,
+    publish,
+    query,
+    series,
+    settle,
+    status,
+)
+from support.clocks import Machine
+from support.cluster import Broker, Cluster, free_ports, wait_for
 
 
 @pytest.fixture

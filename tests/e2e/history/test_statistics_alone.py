@@ -6,10 +6,10 @@ import shutil
 
 import pytest
 
-from charts import ON, import_text, iso, midnight, points, publish, settle
-from cluster import BIN, Broker, Cluster, free_ports, wait_for
-from mixed_cluster import BRIEF, Versioned, add_old, import_year
-from releases import build
+from support.charts import ON, import_text, iso, midnight, points, publish, settle
+from support.cluster import BIN, Broker, Cluster, free_ports, wait_for
+from support.mixed_cluster import BRIEF, Versioned, add_old, import_year
+from support.releases import build
 
 pytestmark = pytest.mark.ci
 

@@ -4,9 +4,9 @@ import pathlib
 
 import pytest
 
-from charts import DAY, import_years, listed, path_of, points, query, status
-from clocks import Machine
-from cluster import hearsay, wait_for
+from support.charts import DAY, import_years, listed, path_of, points, query, status
+from support.clocks import Machine
+from support.cluster import hearsay, wait_for
 
 pytestmark = pytest.mark.ci
 

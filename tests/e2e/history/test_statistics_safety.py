@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from charts import DAY, ON, import_years, listed, path_of, points, publish, query, rows, settle, status
-from cluster import Broker, Cluster, free_ports, hearsay, wait_for
-from disk import MiB, SmallDisk, runs_as_root
+from support.charts import DAY, ON, import_years, listed, path_of, points, publish, query, rows, settle, status
+from support.cluster import Broker, Cluster, free_ports, hearsay, wait_for
+from support.disk import MiB, SmallDisk, runs_as_root
 
 TOTAL = "SELECT sum(count), sum(sum) FROM statistics WHERE seconds = 300"
 

@@ -7,7 +7,7 @@ import sqlite3
 
 import pytest
 
-from charts import (
+from support.charts import (
     DAY,
     HOUR,
     import_text,
@@ -21,8 +21,8 @@ from charts import (
     settle,
     status,
 )
-from clocks import Machine
-from cluster import hearsay, wait_for
+from support.clocks import Machine
+from support.cluster import hearsay, wait_for
 
 TEN_YEARS = "reload-guard = yes\nstatistics = 10y\n"
 DAYS = 3 * 365 - 1

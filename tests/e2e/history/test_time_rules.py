@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from charts import HOUR, MINUTE, ON, iso, path_of, points, publish, settle
-from cluster import BIN, Broker, Cluster, free_ports, hearsay
-from mixed_cluster import add_old
+from support.charts import HOUR, MINUTE, ON, iso, path_of, points, publish, settle
+from support.cluster import BIN, Broker, Cluster, free_ports, hearsay
+from support.mixed_cluster import add_old
 
 pytestmark = pytest.mark.ci
 

@@ -8,11 +8,11 @@ import threading
 
 import pytest
 
-from charts import DAY, HOUR, ON, import_text, points, publish, rows, settle
-from cluster import BIN, hearsay, wait_for
-from imports import KEEP, OLD, RECENT, import_table, table, undo_id
-from mixed_cluster import RELEASE_0_3, RELEASE_0_4
-from releases import build
+from support.charts import DAY, HOUR, ON, import_text, points, publish, rows, settle
+from support.cluster import BIN, hearsay, wait_for
+from support.imports import KEEP, OLD, RECENT, import_table, table, undo_id
+from support.mixed_cluster import RELEASE_0_3, RELEASE_0_4
+from support.releases import build
 
 
 def undo(broker, said):

@@ -10,8 +10,8 @@ import struct
 
 import pytest
 
-import cluster as harness
-from raw import Raw, get_json, publish, request
+from support import cluster as harness
+from support.raw import Raw, get_json, publish, request
 
 HOST = b"Host: localhost\r\n"
 POST = b"POST /topics/t HTTP/1.1\r\n" + HOST

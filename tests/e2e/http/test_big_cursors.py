@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-import cluster as harness
-from cursors import Cursor, strange
-from raw import Raw, publish, request, request_bytes
+from support import cluster as harness
+from support.cursors import Cursor, strange
+from support.raw import Raw, publish, request, request_bytes
 
 STREAMS = 5000
 FORM = ("Content-Type", "application/x-www-form-urlencoded")

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from cluster import hearsay
-from raw import Raw, publish, request, request_bytes
+from support.cluster import hearsay
+from support.raw import Raw, publish, request, request_bytes
 
 PAGE = "https://page.example"
 LISTED = [PAGE, "http://other.example:8080"]

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from subscribers import Json, Sse, Stream
+from support.subscribers import Json, Sse, Stream
 
 BIG = "b" * 200_000  # more than is shared in one piece
 

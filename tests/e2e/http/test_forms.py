@@ -2,8 +2,8 @@
 
 import json
 
-from cluster import Answer, Broker
-from raw import FORM
+from support.cluster import Answer, Broker
+from support.raw import FORM
 
 JSON = "application/json"
 TYPES = [FORM[1], JSON, "text/plain"]

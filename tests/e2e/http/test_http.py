@@ -5,9 +5,9 @@ import threading
 
 import pytest
 
-import cluster as harness
-from messages import post_lines
-from raw import Raw, Stream, get_json, publish, request, request_bytes
+from support import cluster as harness
+from support.messages import post_lines
+from support.raw import Raw, Stream, get_json, publish, request, request_bytes
 
 HOST = b"Host: localhost\r\n"
 

@@ -7,10 +7,10 @@ import time
 
 import pytest
 
-import cluster as harness
-from raw import Raw, publish, request
-from routes import ASKED, ROUTES
-from tables import check_shown_by, read_table
+from support import cluster as harness
+from support.raw import Raw, publish, request
+from support.routes import ASKED, ROUTES
+from support.tables import check_shown_by, read_table
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PAGE = "https://page.example"

@@ -8,8 +8,8 @@ import time
 
 import pytest
 
-from cluster import wait_for
-from raw import FORM, Raw, publish, request, request_bytes
+from support.cluster import wait_for
+from support.raw import FORM, Raw, publish, request, request_bytes
 
 HOST = b"Host: localhost\r\n"
 PAGE = "https://page.example"

@@ -6,8 +6,8 @@ import threading
 
 import pytest
 
-import cluster as harness
-from raw import Raw, get_json, publish, request
+from support import cluster as harness
+from support.raw import Raw, get_json, publish, request
 
 
 def line(**members):

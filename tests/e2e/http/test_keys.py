@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster import free_ports, wait_for
-from peer import Peer
-from raw import Raw, request_bytes
-from retention import ruled
+from support.cluster import free_ports, wait_for
+from support.peer import Peer
+from support.raw import Raw, request_bytes
+from support.retention import ruled
 
 LINES = {"Content-Type": "application/x-ndjson"}
 

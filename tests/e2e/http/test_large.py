@@ -13,13 +13,12 @@ from contextlib import closing
 
 import pytest
 
-import mqtt
-import peer
-from cluster import BIN, SLOW, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
-from disk import runs_as_root
-from mixed_cluster import group
-from peer import parts
-from releases import build
+from support import mqtt, peer
+from support.cluster import BIN, SLOW, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
+from support.disk import runs_as_root
+from support.mixed_cluster import group
+from support.peer import parts
+from support.releases import build
 
 LARGE = 2 | 32  # capabilities: it takes PART, and bodies of more than 1 MiB
 MiB = 1 << 20

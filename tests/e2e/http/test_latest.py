@@ -5,9 +5,9 @@ import select
 
 import pytest
 
-from cluster import free_ports, wait_for
-from disk import Shim
-from raw import Raw, publish, request, request_bytes
+from support.cluster import free_ports, wait_for
+from support.disk import Shim
+from support.raw import Raw, publish, request, request_bytes
 
 
 def latest(broker, topic, headers=()):

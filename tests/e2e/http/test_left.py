@@ -7,11 +7,11 @@ import time
 
 import pytest
 
-from certificates import make_cert
-from cluster import wait_for
-from groups import make
-from raw import Raw, publish
-from tls import connect, read_until
+from support.certificates import make_cert
+from support.cluster import wait_for
+from support.groups import make
+from support.raw import Raw, publish
+from support.tls import connect, read_until
 
 CONNS = 20
 

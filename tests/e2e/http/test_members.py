@@ -12,12 +12,12 @@ import re
 import subprocess
 import time
 import urllib.parse
-from client import build_probe
+from support.client import build_probe
 from concurrent.futures import ThreadPoolExecutor
 
-import cluster as harness
+from support import cluster as harness
 import pytest
-from cursors import Cursor, strange
+from support.cursors import Cursor, strange
 
 Row = collections.namedtuple("Row", "kind kept header line socket option")
 with open(os.path.join(harness.ROOT, "src", "base", "publish.def")) as table:
@@ -55,7 +55,7 @@ def brokers(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def probe(tmp_path_factory):
-    return build_probe("members_probe", tmp_path_factory.mktemp("probe"))
+    return build_probe("http/members_probe", tmp_path_factory.mktemp("probe"))
 
 
 # ---- the paths: each publishes one message with members such as {"delay": "1s"} ----

@@ -7,10 +7,8 @@ import urllib.parse
 
 import pytest
 
-import described
-import npm
-import raw
-from cluster import ROOT
+from support import described, npm, raw
+from support.cluster import ROOT
 
 
 def source(name):

@@ -8,10 +8,10 @@ import types
 
 import pytest
 
-from cluster import ROOT, JsonSocket, clean_env, free_ports, wait_for
-from mqtt import Client
-from proxies import Proxy, program, start_nginx
-from raw import FORM, Raw, Stream, publish, request, request_bytes
+from support.cluster import ROOT, JsonSocket, clean_env, free_ports, wait_for
+from support.mqtt import Client
+from support.proxies import Proxy, program, start_nginx
+from support.raw import FORM, Raw, Stream, publish, request, request_bytes
 
 NAME = "M\u00fcller"
 

@@ -5,12 +5,12 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, clean_env, free_ports, wait_for
-from messages import RETAIN, retained
-from mixed_cluster import Versioned
-from raw import Raw, request
-from releases import build
-from retention import SHORT, wait_expired
+from support.cluster import BIN, clean_env, free_ports, wait_for
+from support.messages import RETAIN, retained
+from support.mixed_cluster import Versioned
+from support.raw import Raw, request
+from support.releases import build
+from support.retention import SHORT, wait_expired
 
 
 def test_each_face_can_retain_and_take_back(broker):

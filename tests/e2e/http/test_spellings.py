@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-import cluster as harness
-from mqtt import Wire
+from support import cluster as harness
+from support.mqtt import Wire
 
 pytestmark = pytest.mark.skipif(bool(harness.JETSTREAM), reason="the engine jetstream cannot correct history")
 

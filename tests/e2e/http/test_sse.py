@@ -10,12 +10,11 @@ import urllib.parse
 
 import pytest
 
-import npm
-from browser import Browser
-from cluster import (ROOT, SLOW, Cluster, JsonSocket, Relay, clean_env, free_ports, wait_for)
-from raw import Raw, Stream, publish, request, request_bytes
+from support import npm
+from support.browser import Browser
+from support.cluster import ROOT, SLOW, Cluster, JsonSocket, Relay, clean_env, free_ports, wait_for
+from support.raw import Raw, Stream, publish, request, request_bytes
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 # ---- an EventSource ------------------------------------------------------------

@@ -4,8 +4,8 @@ import http.client
 import json
 import threading
 
-from cluster import SLOW, wait_for
-from raw import Raw, get_json, request
+from support.cluster import SLOW, wait_for
+from support.raw import Raw, get_json, request
 
 MANY = 30_000
 

@@ -12,13 +12,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import mqtt
-import nats
-from browser_page import Page
-from client import Client
-from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
-from cursors import Cursor, strange
-from jetstream import LINES, by_topic, publish_lines
+from support import mqtt, nats
+from support.browser_page import Page
+from support.client import Client
+from support.cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
+from support.cursors import Cursor, strange
+from support.jetstream import LINES, by_topic, publish_lines
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)]
 

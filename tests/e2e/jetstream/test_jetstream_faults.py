@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-import nats
-from cluster import ROOT, JsonSocket, free_ports, pause, wait_for
-from jetstream import RECOVERY_S, Worker
+from support import nats
+from support.cluster import ROOT, JsonSocket, free_ports, pause, wait_for
+from support.jetstream import RECOVERY_S, Worker
 
 sys.path.append(os.path.join(ROOT, "tests", "chaos"))
 import check  # noqa: E402

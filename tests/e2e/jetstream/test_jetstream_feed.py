@@ -6,12 +6,12 @@ import signal
 
 import pytest
 
-import nats
-from cluster import JsonSocket, free_ports, wait_for
-from deletion import MARK, delete
-from jetstream import Meddler, broker_of, by_topic, publish_lines, serve
-from ranges import read_range
-from retention import ruled
+from support import nats
+from support.cluster import JsonSocket, free_ports, wait_for
+from support.deletion import MARK, delete
+from support.jetstream import Meddler, broker_of, by_topic, publish_lines, serve
+from support.ranges import read_range
+from support.retention import ruled
 
 pytestmark = [
     pytest.mark.long,

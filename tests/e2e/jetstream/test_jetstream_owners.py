@@ -1,9 +1,9 @@
 """With engine = jetstream, too, another user cannot disconnect an MQTT client by using its id."""
 import pytest
 
-from jetstream import broker_of, needs_nats, serve
-from owned_sessions import NEW, REFUSED, Device, secret, visit
-from users import digest
+from support.jetstream import broker_of, needs_nats, serve
+from support.owned_sessions import NEW, REFUSED, Device, secret, visit
+from support.users import digest
 
 
 @pytest.mark.long

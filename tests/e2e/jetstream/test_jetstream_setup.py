@@ -15,11 +15,10 @@ import time
 
 import pytest
 
-import mqtt
-import nats
-from cluster import BIN, ROOT, JsonSocket, Relay, clean_env, free_ports, hearsay, wait_for
-from jetstream import broker_of, needs_nats, serve, wait_not_ready
-from users import as_admin
+from support import mqtt, nats
+from support.cluster import BIN, ROOT, JsonSocket, Relay, clean_env, free_ports, hearsay, wait_for
+from support.jetstream import broker_of, needs_nats, serve, wait_not_ready
+from support.users import as_admin
 
 ENGINE = ["--engine", "jetstream", "--nats", "127.0.0.1:1"]  # for --check-config, which connects to nothing
 

@@ -12,12 +12,12 @@ import time
 
 import pytest
 
-import nats
-from cluster import pause, wait_for
-from jetstream import RECOVERY_S, Meddler, Worker, broker_of, needs_nats, publish_lines, serve, wait_not_ready
-from mqtt import Wire, packet, subscribe, text
-from owned_sessions import NEW, PING, RESUMED, Device, visit
-from users import basic, digest
+from support import nats
+from support.cluster import pause, wait_for
+from support.jetstream import RECOVERY_S, Meddler, Worker, broker_of, needs_nats, publish_lines, serve, wait_not_ready
+from support.mqtt import Wire, packet, subscribe, text
+from support.owned_sessions import NEW, PING, RESUMED, Device, visit
+from support.users import basic, digest
 
 pytestmark = [pytest.mark.long, needs_nats]
 CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"

@@ -8,14 +8,13 @@ import time
 
 import pytest
 
-import bridges
-import nats
-from cluster import free_ports, pause, wait_for
-from endpoint import Endpoint
-from groups import Workers, call, done, make, show, take, wait_group
-from hooks import hook, write
-from jetstream import RECOVERY_S, Worker
-from mqtt import Client, Wire, packet, subscribe, text
+from support import bridges, nats
+from support.cluster import free_ports, pause, wait_for
+from support.endpoint import Endpoint
+from support.groups import Workers, call, done, make, show, take, wait_group
+from support.hooks import hook, write
+from support.jetstream import RECOVERY_S, Worker
+from support.mqtt import Client, Wire, packet, subscribe, text
 
 pytestmark = [
     pytest.mark.long,

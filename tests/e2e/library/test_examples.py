@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from cluster import ROOT, SLOW, clean_env, free_ports, wait_for
+from support.cluster import ROOT, SLOW, clean_env, free_ports, wait_for
 
 EXAMPLES = os.path.join(ROOT, "examples")
 ARDUINO = "/usr/share/arduino/hardware/arduino/avr"
@@ -91,7 +91,7 @@ def test_a_sketch_is_compiled(tmp_path):
         pytest.skip("no compiler for Arduino: tools/setup --long")
     done = subprocess.run(
         ["avr-g++", "-mmcu=atmega328p", "-DF_CPU=16000000L", "-DARDUINO=10819", "-Os", "-std=gnu++11", "-Wall", "-Werror",
-         f"-I{ARDUINO}/cores/arduino", f"-I{ARDUINO}/variants/standard", f"-I{ROOT}/tests/e2e/arduino",
+         f"-I{ARDUINO}/cores/arduino", f"-I{ARDUINO}/variants/standard", f"-I{ROOT}/tests/e2e/library/arduino",
          "-include", "Arduino.h", "-c", "-x", "c++", f"{EXAMPLES}/lamp/lamp.ino", "-o", str(tmp_path / "lamp.o")],
         capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, ROOT, SLOW, clean_env, free_ports, install, wait_for
+from support.cluster import BIN, ROOT, SLOW, clean_env, free_ports, install, wait_for
 
 pytestmark = pytest.mark.skipif(SLOW, reason="what is installed is the plain build")
 

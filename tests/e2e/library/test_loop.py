@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from cluster import ROOT, SLOW, clean_env, free_ports, install
+from support.cluster import ROOT, SLOW, clean_env, free_ports, install
 
 pytestmark = pytest.mark.skipif(SLOW, reason="the library is the plain build")
 
@@ -25,7 +25,7 @@ def programs(tmp_path_factory):
             f"{folder}/usr/lib/libhearsay.a")
         return out
 
-    return build("examples/loop.c"), build("tests/e2e/loop_probe.c")
+    return build("examples/loop.c"), build("tests/e2e/library/loop_probe.c")
 
 
 def run(*command, timeout=240):

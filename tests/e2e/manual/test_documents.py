@@ -11,13 +11,12 @@ import subprocess
 
 import pytest
 
-import nats
-import npm
-from browser import Browser
-from cluster import BIN, ROOT, clean_env, hearsay, install, wait_for
-from documents import COMMAND, blocks, documents, headings, links, source, steps
-from ntfy import NTFY, start_ntfy
-from reader import Reader
+from support import nats, npm
+from support.browser import Browser
+from support.cluster import BIN, ROOT, clean_env, hearsay, install, wait_for
+from support.documents import COMMAND, blocks, documents, headings, links, source, steps
+from support.ntfy import NTFY, start_ntfy
+from support.reader import Reader
 
 # Lines that say themselves what to do, by how they begin.
 CLEAR = (
@@ -238,7 +237,7 @@ def test_the_index_links_every_page():
 
 def test_pages_that_the_source_names_are_found():
     # Broken if an error message, a manual page, a package or a comment names a page that has moved.
-    places = "src include packaging examples tools bench sim tests/e2e run test Makefile hearsay.conf.example".split()
+    places = "src include packaging examples tools bench sim tests/e2e tests/support run test Makefile hearsay.conf.example".split()
     found = subprocess.run(["grep", "-rIoE", r"docs/[A-Za-z/-]+\.md", *places], cwd=ROOT, capture_output=True, text=True,
                            check=True).stdout.split()
     assert not [line for line in found if not os.path.exists(os.path.join(ROOT, line.split(":")[1]))]

@@ -7,12 +7,12 @@ import shlex
 
 import pytest
 
-from cluster import wait_for
-from documents import source
-from influx import INFLUXD, need
-from journeys import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, SHARED, install_mosquitto, needs_keepalived, publish
-from lan import Lan
-from machines import Machine, from_guide
+from support.cluster import wait_for
+from support.documents import source
+from support.influx import INFLUXD, need
+from support.journeys import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, SHARED, install_mosquitto, needs_keepalived, publish
+from support.lan import Lan
+from support.machines import Machine, from_guide
 
 pytestmark = [pytest.mark.loopback_only, needs_keepalived]
 GRAFANA = "docs/guides/GRAFANA.md"

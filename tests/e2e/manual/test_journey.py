@@ -8,11 +8,11 @@ import subprocess
 
 import pytest
 
-import releases
-from cluster import wait_for
-from journeys import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, PI, SITE, install_mosquitto, publish
-from machines import HAS_USERS, SERVICE_UID, Network, from_guide
-from mosquitto import PROGRAM
+from support import releases
+from support.cluster import wait_for
+from support.journeys import FAILOVER, MOSQUITTO, MOSQUITTO_FILES, PI, SITE, install_mosquitto, publish
+from support.machines import HAS_USERS, SERVICE_UID, Network, from_guide
+from support.mosquitto import PROGRAM
 
 pytestmark = [pytest.mark.loopback_only, pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")]
 CLUSTER, INSTALL = "docs/operation/CLUSTER.md", "docs/operation/INSTALL.md"

@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, ROOT, clean_env, hearsay
-from terminal import Terminal
+from support.cluster import BIN, ROOT, clean_env, hearsay
+from support.terminal import Terminal
 
 
 def names(path, pattern):

@@ -13,10 +13,10 @@ import tempfile
 
 import pytest
 
-from cluster import BIN, SLOW, Http, clean_env, wait_for
-from disk import cannot
-from documents import blocks, source
-from reader import pattern
+from support.cluster import BIN, SLOW, Http, clean_env, wait_for
+from support.disk import cannot
+from support.documents import blocks, source
+from support.reader import pattern
 
 PAGE, HERE = "SECURITY.md", "10.9.0.1"
 HOSTS = f"127.0.0.1 localhost\n{HERE} broker.lan\n"

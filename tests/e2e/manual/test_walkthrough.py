@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from client import Client
-from cluster import curl, free_ports, hearsay, wait_for
+from support.client import Client
+from support.cluster import curl, free_ports, hearsay, wait_for
 
 
 def test_the_walk_through(cluster):

@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-import cluster as harness
-from mqtt import packet, text
+from support import cluster as harness
+from support.mqtt import packet, text
 
 DEVICES = 300
 TRUE_WITHIN = 15  # seconds, after the network has healed

@@ -5,8 +5,8 @@ import time
 import pytest
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
-import cluster as harness
-from mqtt import V5, V311, Client, Wire, packet, properties, subscribe, text
+from support import cluster as harness
+from support.mqtt import V311, V5, Client, Wire, packet, properties, subscribe, text
 
 
 def listen(port, *args):

@@ -6,9 +6,9 @@ import signal
 
 import pytest
 
-from cluster import hearsay, wait_for
-from mqtt import Wire, packet, text
-from peer import Peer
+from support.cluster import hearsay, wait_for
+from support.mqtt import Wire, packet, text
+from support.peer import Peer
 
 PUBACK, PUBREC = 0x40, 0x50
 PINGREQ, PINGRESP = packet(0xC0), (0xD0, b"")

@@ -7,8 +7,8 @@ import struct
 
 import pytest
 
-from cluster import free_ports
-from mqtt import Wire, packet, text
+from support.cluster import free_ports
+from support.mqtt import Wire, packet, text
 
 TWINS, KINDS, MESSAGES = 2, 16, 400
 FILTERS = [b"%s/#", b"%s/a", b"%s/+", b"#", b"+/b"]

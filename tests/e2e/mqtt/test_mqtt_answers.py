@@ -1,8 +1,8 @@
 """Requests whose answers have a topic each."""
 import pytest
 
-import cluster as harness
-from mqtt import Client, properties
+from support import cluster as harness
+from support.mqtt import Client, properties
 
 
 @pytest.mark.long

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from cluster import free_ports, wait_for
-from mqtt import Wire, length, packet, subscribe, text
+from support.cluster import free_ports, wait_for
+from support.mqtt import Wire, length, packet, subscribe, text
 
 PINGREQ, PINGRESP = packet(0xC0), (0xD0, b"")
 

@@ -11,11 +11,11 @@ import urllib.parse
 
 import pytest
 
-import npm
-from browser import Browser
-from cluster import SLOW, wait_for
-from foreign_clients import WAIT, Command
-from mqtt import Client
+from support import npm
+from support.browser import Browser
+from support.cluster import SLOW, wait_for
+from support.foreign_clients import WAIT, Command
+from support.mqtt import Client
 
 MANY = 2000 if SLOW else 5000  # with QoS 1, and as many with QoS 2
 

@@ -5,9 +5,9 @@ import time
 
 import pytest
 
-import cluster as harness
-from mqtt import Wire, packet, text
-from tables import check_shown_by, read_table
+from support import cluster as harness
+from support.mqtt import Wire, packet, text
+from support.tables import check_shown_by, read_table
 
 pytestmark = pytest.mark.both_engines
 

@@ -3,7 +3,7 @@ import struct
 
 import pytest
 
-from mqtt import V5, V311, Client, Wire, packet, properties, subscribe, text
+from support.mqtt import V311, V5, Client, Wire, packet, properties, subscribe, text
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 EXPIRY = b"\x11\0\0\0\x64"

@@ -1,7 +1,7 @@
 """MQTT clients that ask for what was published before they subscribed."""
 import pytest
 
-from mqtt import Client, Wire, packet, properties, subscribe, text
+from support.mqtt import Client, Wire, packet, properties, subscribe, text
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 TWO_AT_ONCE = b"\x08\x11\0\0\0\x3c\x21\0\2"  # session expiry 60 s, receive maximum 2

@@ -3,8 +3,8 @@ import struct
 
 import pytest
 
-from cluster import wait_for
-from mqtt import Wire, length, packet, subscribe, text
+from support.cluster import wait_for
+from support.mqtt import Wire, length, packet, subscribe, text
 
 UNSUPPORTED, QUOTA = 0x84, 0x97
 

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-import cluster as harness
-from mqtt import Client, Wire, packet, properties, subscribe, text
+from support import cluster as harness
+from support.mqtt import Client, Wire, packet, properties, subscribe, text
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 

@@ -4,8 +4,8 @@ import struct
 import paho.mqtt.client as paho
 import pytest
 
-import cluster as harness
-from mqtt import Client, Wire, packet, subscribe, text
+from support import cluster as harness
+from support.mqtt import Client, Wire, packet, subscribe, text
 
 MINE = text(b"v") + struct.pack("!H", 7) + b"mine"
 

@@ -1,12 +1,12 @@
 """An MQTT session belongs to the user who made it (SECURITY.md), at one broker and in a cluster."""
 import pytest
 
-import cluster as harness
-from cluster import free_ports, wait_for
-from mixed_cluster import Versioned
-from owned_sessions import ANONYMOUS, NEW, REFUSED, RESUMED, Device, as_admin, secret, stored, visit
-from releases import build
-from users import add, change, digest
+from support import cluster as harness
+from support.cluster import free_ports, wait_for
+from support.mixed_cluster import Versioned
+from support.owned_sessions import ANONYMOUS, NEW, REFUSED, RESUMED, Device, as_admin, secret, stored, visit
+from support.releases import build
+from support.users import add, change, digest
 
 
 def add_user(broker, name, **rights):

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from mqtt import packet, text
+from support.mqtt import packet, text
 
 pytestmark = pytest.mark.long
 

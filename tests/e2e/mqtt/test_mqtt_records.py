@@ -2,8 +2,8 @@
 import json
 import sqlite3
 
-import cluster as harness
-from mqtt import Wire, packet, subscribe, text
+from support import cluster as harness
+from support.mqtt import Wire, packet, subscribe, text
 
 
 def records(broker):

@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from cluster import SLOW
-from mqtt import V311, Client, Wire, packet, properties, subscribe, text
+from support.cluster import SLOW
+from support.mqtt import V311, Client, Wire, packet, properties, subscribe, text
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 

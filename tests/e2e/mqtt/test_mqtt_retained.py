@@ -5,9 +5,9 @@ import threading
 import pytest
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
-from cluster import wait_for
-from messages import RETAIN, retained
-from mqtt import V311, V5, WAIT, Client, Wire, packet, properties, subscribe, text
+from support.cluster import wait_for
+from support.messages import RETAIN, retained
+from support.mqtt import V311, V5, WAIT, Client, Wire, packet, properties, subscribe, text
 
 QUIET_S = 0.3
 

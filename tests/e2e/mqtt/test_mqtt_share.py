@@ -1,7 +1,7 @@
 """$share/NAME/FILTER: clients that divide messages among them.  docs/reference/MQTT.md is the promise."""
 import pytest
 
-from mqtt import Client, Wire, packet, properties, subscribe, text
+from support.mqtt import Client, Wire, packet, properties, subscribe, text
 
 pytestmark = pytest.mark.both_engines
 

@@ -3,7 +3,7 @@ import queue
 
 import pytest
 
-from mqtt import Client
+from support.mqtt import Client
 
 COUNTS = """clients/connected clients/disconnected clients/total clients/maximum clients/expired messages/received
     messages/sent messages/stored publish/messages/received publish/messages/sent publish/messages/dropped

@@ -1,9 +1,9 @@
 """Shared subscriptions whose members are connected to several brokers."""
 import pytest
 
-import cluster as harness
-from mqtt import Client, Wire, packet, subscribe
-from shares import SHARE, wait_known
+from support import cluster as harness
+from support.mqtt import Client, Wire, packet, subscribe
+from support.shares import SHARE, wait_known
 
 
 @pytest.mark.both_engines

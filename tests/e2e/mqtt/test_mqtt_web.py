@@ -3,9 +3,9 @@ import struct
 
 import pytest
 
-from cluster import Http
-from mqtt import HANDSHAKE, V311, V5, Client, packet, text
-from raw import Raw
+from support.cluster import Http
+from support.mqtt import HANDSHAKE, V311, V5, Client, packet, text
+from support.raw import Raw
 
 
 @pytest.mark.parametrize("path, version", [("/", V311), ("/mqtt", V5)])

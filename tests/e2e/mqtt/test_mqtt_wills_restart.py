@@ -1,11 +1,11 @@
 """A restart publishes no will that was discarded, and none a second time."""
 import pytest
 
-from cluster import BIN, free_ports
-from mixed_cluster import Versioned
-from mqtt import packet, text
-from owned_sessions import ANONYMOUS, Device, stored, visit
-from releases import build
+from support.cluster import BIN, free_ports
+from support.mixed_cluster import Versioned
+from support.mqtt import packet, text
+from support.owned_sessions import ANONYMOUS, Device, stored, visit
+from support.releases import build
 
 CLIENTS = {"clean": True, "persistent": False}
 

@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
-import npm
-from cluster import clean_env, wait_for
-from mqtt import Client
+from support import npm
+from support.cluster import clean_env, wait_for
+from support.mqtt import Client
 
 NODES = [f"pump{i}" for i in range(10)]
 BIRTH = ["NBIRTH", "DBIRTH"]

@@ -1,7 +1,6 @@
 """A broker with the command, variables and health check of packaging/Dockerfile. No container engine takes part."""
 
 import json
-import os
 import re
 import signal
 import socket
@@ -9,14 +8,12 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, ROOT, clean_env, port_is_free, wait_for
-from image import VARIABLES, start
-from users import as_admin
+from support.cluster import BIN, clean_env, port_is_free, wait_for
+from support.image import IMAGE, VARIABLES, start
+from support.users import as_admin
 
 pytestmark = pytest.mark.loopback_only  # the image has fixed ports
 
-with open(os.path.join(ROOT, "packaging/Dockerfile")) as dockerfile:
-    IMAGE = dockerfile.read()
 HEALTH = json.loads(re.search(r"^HEALTHCHECK CMD (.*)$", IMAGE, re.M)[1])
 CLOSED = {"HEARSAY_ADMIN_PASSWORD_FILE": "password"}
 

@@ -6,11 +6,11 @@ import shlex
 import pytest
 import yaml
 
-from documents import source
-from image import ENTRY, VARIABLES, start
-from machines import AS_SERVICE, SERVICE_UID, Network, from_guide
-from mosquitto_setups import LOGIN, PASSWORDS
-from translation import translate
+from support.documents import source
+from support.image import ENTRY, VARIABLES, start
+from support.machines import AS_SERVICE, SERVICE_UID, Network, from_guide
+from support.mosquitto_setups import LOGIN, PASSWORDS
+from support.translation import translate
 
 pytestmark = pytest.mark.loopback_only
 INSTALL = "docs/operation/INSTALL.md"

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-import releases
-from cluster import ROOT
-from documents import source
+from support import releases
+from support.cluster import ROOT
+from support.documents import source
 
 
 def test_a_test_may_not_use_what_its_command_does_not_install() -> None:

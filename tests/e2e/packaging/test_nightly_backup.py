@@ -10,13 +10,13 @@ import subprocess
 
 import pytest
 
-from charts import path_of
-from cluster import BIN, SLOW, clean_env, hearsay, wait_for
-from disk import MiB, SmallDisk, runs_as_root
-from endpoint import Endpoint
-from hooks import WATCHED, hook, start, told
-from imports import damage_bytes, import_values
-from systemd import allowed_calls, source
+from support.charts import path_of
+from support.cluster import BIN, SLOW, clean_env, hearsay, wait_for
+from support.disk import MiB, SmallDisk, runs_as_root
+from support.endpoint import Endpoint
+from support.hooks import WATCHED, hook, start, told
+from support.imports import damage_bytes, import_values
+from support.systemd import allowed_calls, source
 
 pytestmark = pytest.mark.loopback_only
 

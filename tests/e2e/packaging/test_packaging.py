@@ -11,8 +11,8 @@ import subprocess
 import pytest
 import yaml
 
-from cluster import BIN, ROOT, SLOW, clean_env
-from systemd import allowed_calls, source
+from support.cluster import BIN, ROOT, SLOW, clean_env
+from support.systemd import allowed_calls, source
 
 UNIT = os.path.join(ROOT, "packaging", "hearsay.service")
 

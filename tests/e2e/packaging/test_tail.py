@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from cluster import ROOT
+from support.cluster import ROOT
 
 sys.path.append(os.path.join(ROOT, "bench"))
 import causes  # noqa: E402

@@ -8,11 +8,11 @@ import subprocess
 
 import pytest
 
-import mqtt
-from browser_page import PHONE, Page
-from cluster import ROOT, curl, free_ports, wait_for
-from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
-from house import HOSTILE, TABS
+from support import mqtt
+from support.browser_page import PHONE, Page
+from support.cluster import ROOT, curl, free_ports, wait_for
+from support.deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
+from support.house import HOSTILE, TABS
 
 HTML = {"Accept": "text/html,*/*;q=0.8"}
 

@@ -6,13 +6,11 @@ import time
 
 import pytest
 
-import browser_page
-import charts
-import npm
-from browser_page import Page, sign_in
-from cluster import free_ports, wait_for
-from house import HOSTILE, add_user, announcement, login, publish_all, publish_lines, save_board
-from ntfy import NTFY, notifications, start_ntfy
+from support import browser_page, charts, npm
+from support.browser_page import Page, sign_in
+from support.cluster import free_ports, wait_for
+from support.house import HOSTILE, add_user, announcement, login, publish_all, publish_lines, save_board
+from support.ntfy import NTFY, notifications, start_ntfy
 
 ADA = login("ada", "ada-secret")
 NAME = f"Freezer's 100% {HOSTILE}"

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from browser_page import PHONE, Page, sign_in
-from cluster import wait_for
-from house import HOSTILE, RETAIN, add_user, announcement, publish_all, publish_lines, save_board
+from support.browser_page import PHONE, Page, sign_in
+from support.cluster import wait_for
+from support.house import HOSTILE, RETAIN, add_user, announcement, publish_all, publish_lines, save_board
 
 
 def items_of(broker, name="home"):

@@ -7,11 +7,10 @@ import zoneinfo
 
 import pytest
 
-import charts
-import house
-from browser_page import Page, save_table
-from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
-from house import HOSTILE, publish_all
+from support import charts, house
+from support.browser_page import Page, save_table
+from support.deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
+from support.house import HOSTILE, publish_all
 
 STATISTICS = ["--statistics", "10y"]
 

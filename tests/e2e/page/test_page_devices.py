@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-import npm
-from browser_page import Page
-from cluster import clean_env
-from house import HOSTILE, announcement, publish_all, publish_lines, save_board
+from support import npm
+from support.browser_page import Page
+from support.cluster import clean_env
+from support.house import HOSTILE, announcement, publish_all, publish_lines, save_board
 
 pytestmark = pytest.mark.long
 

@@ -9,8 +9,8 @@ import time
 
 import pytest
 
-from browser_page import Page
-from cluster import SLOW, pause
+from support.browser_page import Page
+from support.cluster import SLOW, pause
 
 SECONDS = int(os.environ.get("PAGE_SECONDS", "12"))
 IS_BENCHMARK = "PAGE_SECONDS" in os.environ

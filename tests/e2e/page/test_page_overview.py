@@ -4,11 +4,10 @@ import json
 
 import pytest
 
-import house
-import mqtt
-from browser_page import Page, sign_in
-from cluster import wait_for
-from house import HOSTILE, RETAIN, add_user, login
+from support import house, mqtt
+from support.browser_page import Page, sign_in
+from support.cluster import wait_for
+from support.house import HOSTILE, RETAIN, add_user, login
 
 
 @pytest.mark.long

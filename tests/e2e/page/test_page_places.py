@@ -6,13 +6,11 @@ import re
 
 import pytest
 
-import browser_page
-import levels
-import npm
-from browser_page import Page, sign_in
-from cluster import ROOT, wait_for
-from house import add_user, login
-from proxies import start_nginx
+from support import browser_page, levels, npm
+from support.browser_page import Page, sign_in
+from support.cluster import ROOT, wait_for
+from support.house import add_user, login
+from support.proxies import start_nginx
 
 pytestmark = [pytest.mark.long, pytest.mark.loopback_only]
 NAME = "raspberrypi.local"  # the browser maps it to 127.0.0.1

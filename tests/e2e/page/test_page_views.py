@@ -4,10 +4,10 @@ import urllib.parse
 
 import pytest
 
-import house
-from browser_page import PHONE, Page, download, sign_in
-from cluster import wait_for
-from house import HOSTILE, RETAIN, add_user, login, publish_all, refuse_next, take
+from support import house
+from support.browser_page import PHONE, Page, download, sign_in
+from support.cluster import wait_for
+from support.house import HOSTILE, RETAIN, add_user, login, publish_all, refuse_next, take
 
 pytestmark = pytest.mark.long
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from bridges import configure, section, wait_until
-from cluster import BIN, free_ports, hearsay, wait_for
-from far_side import make_far_side
-from mixed_cluster import Versioned
-from mosquitto import PROGRAM
-from mqtt import Client
-from releases import build
+from support.bridges import configure, section, wait_until
+from support.cluster import BIN, free_ports, hearsay, wait_for
+from support.far_side import make_far_side
+from support.mixed_cluster import Versioned
+from support.mosquitto import PROGRAM
+from support.mqtt import Client
+from support.releases import build
 
 pytestmark = [
     pytest.mark.ci,

@@ -5,9 +5,9 @@ import random
 
 import pytest
 
-import nats
-from cluster import BIN, free_ports
-from releases import build
+from support import nats
+from support.cluster import BIN, free_ports
+from support.releases import build
 
 BLANKS = ["", "", "", " ", " ", "\t", "  "]
 PIECES = [*"ab#;=:,'\"\\[]>/ \t", " #", " ;", "->", "\u00a0", "\u201c", "\u201d", "\f", "x" * 210]

@@ -4,10 +4,10 @@ import pathlib
 
 import pytest
 
-from cluster import BIN, JETSTREAM, free_ports, wait_for
-from imports import KEEP, OLD, import_table, undo_id
-from mixed_cluster import RELEASE_0_4
-from releases import build
+from support.cluster import BIN, JETSTREAM, free_ports, wait_for
+from support.imports import KEEP, OLD, import_table, undo_id
+from support.mixed_cluster import RELEASE_0_4
+from support.releases import build
 
 pytestmark = [pytest.mark.ci, pytest.mark.skipif(bool(JETSTREAM), reason="the engine jetstream has no members")]
 

@@ -1,11 +1,11 @@
 """Shared subscriptions in the files and beside the brokers of the last release, which knows no claims."""
 import pytest
 
-from cluster import BIN, free_ports, wait_for
-from mixed_cluster import Versioned, group
-from mqtt import Client, Wire, packet, subscribe
-from releases import build
-from shares import SHARE, wait_known
+from support.cluster import BIN, free_ports, wait_for
+from support.mixed_cluster import Versioned, group
+from support.mqtt import Client, Wire, packet, subscribe
+from support.releases import build
+from support.shares import SHARE, wait_known
 
 OLDER = "6bad1acc"
 

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from charts import DAY, HOUR, ON, listed, path_of, publish, query, rows, series, settle, status
-from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
-from disk import MiB, SmallDisk, runs_as_root
-from mixed_cluster import BRIEF, Versioned, add_old, import_year
-from readings import START, VALUES, publish_values, stored, values
+from support.charts import DAY, HOUR, ON, listed, path_of, publish, query, rows, series, settle, status
+from support.cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
+from support.disk import MiB, SmallDisk, runs_as_root
+from support.mixed_cluster import BRIEF, Versioned, add_old, import_year
+from support.readings import START, VALUES, publish_values, stored, values
 
 pytestmark = pytest.mark.ci
 

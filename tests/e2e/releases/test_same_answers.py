@@ -9,9 +9,8 @@ import re
 
 import pytest
 
-import cluster as harness
-import releases
-from routes import ASKED, ROUTES
+from support import cluster as harness, releases
+from support.routes import ASKED, ROUTES
 
 SEED, VALUES_FOR_EACH = 1, 9
 VALUES = "0 1 2 61 1001 99999999999999999999 -1 true x 1h 2020-01-02 earliest newest csv rules/a %23 + a+b a%2Bb %31"

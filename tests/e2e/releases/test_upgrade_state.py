@@ -2,13 +2,13 @@
 
 import pytest
 
-from cluster import BIN, free_ports, wait_for
-from endpoint import Endpoint
-from groups import done, make, take
-from hooks import hook, reports, write
-from mixed_cluster import Versioned
-from mqtt import V311, Client
-from releases import build
+from support.cluster import BIN, free_ports, wait_for
+from support.endpoint import Endpoint
+from support.groups import done, make, take
+from support.hooks import hook, reports, write
+from support.mixed_cluster import Versioned
+from support.mqtt import V311, Client
+from support.releases import build
 
 pytestmark = pytest.mark.loopback_only
 

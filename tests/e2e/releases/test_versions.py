@@ -9,14 +9,14 @@ import subprocess
 
 import pytest
 
-import charts
-from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
-from cluster import BIN, clean_env, free_ports, hearsay, wait_for
-from groups import done, make, show, take
-from mixed_cluster import Versioned, group
-from mqtt import V311, Client
-from releases import BLOCKS, PROGRAMS, SCHEMAS, STATISTICS, build
-from users import basic
+from support import charts
+from support.clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
+from support.cluster import BIN, clean_env, free_ports, hearsay, wait_for
+from support.groups import done, make, show, take
+from support.mixed_cluster import Versioned, group
+from support.mqtt import V311, Client
+from support.releases import BLOCKS, PROGRAMS, SCHEMAS, STATISTICS, build
+from support.users import basic
 
 WITHOUT_USERS = ["c33cfb6", "6f0c75f"]
 WITHOUT_RANGES = [*WITHOUT_USERS, "6bad1acc"]

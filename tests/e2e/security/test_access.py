@@ -14,10 +14,10 @@ import time
 
 import pytest
 
-import cluster as harness
-from cluster import JsonSocket, is_listening, wait_for
-from mqtt import V311, V5, Client, properties
-from users import SECRET, add, basic, change, digest
+from support import cluster as harness
+from support.cluster import JsonSocket, is_listening, wait_for
+from support.mqtt import V311, V5, Client, properties
+from support.users import SECRET, add, basic, change, digest
 
 
 def add_users(broker):

@@ -2,10 +2,10 @@
 import json
 import struct
 
-from cluster import JsonSocket, is_listening, wait_for
-from mqtt import Wire, packet, text
-from raw import Raw, request_bytes
-from users import add, basic, change, digest
+from support.cluster import JsonSocket, is_listening, wait_for
+from support.mqtt import Wire, packet, text
+from support.raw import Raw, request_bytes
+from support.users import add, basic, change, digest
 
 BAD_LOGIN = (0x20, b"\0\4")
 

@@ -6,11 +6,11 @@ import ssl
 
 import pytest
 
-import mqtt
-from certificates import Authority
-from clocks import HOUR, Machine
-from cluster import free_ports, hearsay, wait_for
-from users import add
+from support import mqtt
+from support.certificates import Authority
+from support.clocks import HOUR, Machine
+from support.cluster import free_ports, hearsay, wait_for
+from support.users import add
 
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
 REFUSED = 0  # in the place of an HTTP status: the handshake failed, or the connection ended

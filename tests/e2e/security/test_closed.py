@@ -8,10 +8,10 @@ import sqlite3
 
 import pytest
 
-import mqtt
-from cluster import Broker, Cluster, JsonSocket, cluster_key, free_ports, hearsay, is_listening, wait_for
-from disk import MiB, SmallDisk, flip_in, runs_as_root, unmount
-from users import add, basic, change, digest
+from support import mqtt
+from support.cluster import Broker, Cluster, JsonSocket, cluster_key, free_ports, hearsay, is_listening, wait_for
+from support.disk import MiB, SmallDisk, flip_in, runs_as_root, unmount
+from support.users import add, basic, change, digest
 
 ADA = basic("ada", "ada's secret")
 CONNACK, ACCEPTED, UNAVAILABLE, NOT_AUTHORIZED = 0x20, 0, 3, 5

@@ -3,9 +3,9 @@ import json
 
 import pytest
 
-from cluster import Cluster, hearsay
-from raw import Closed
-from rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, authorization, start_closed
+from support.cluster import Cluster, hearsay
+from support.raw import Closed
+from support.rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, authorization, start_closed
 
 GUEST = ("guest", "secret-of-guest")
 DENIED, ALLOWED = "house/camera/door", "house/lamp"  # the denied topic is the older one, and sorts first

@@ -3,9 +3,9 @@ import json
 
 import pytest
 
-from cluster import hearsay, wait_for
-from raw import Raw, request_bytes
-from rights import ADMIN_LOGIN, ask as ask_as_admin, authorization, start_closed
+from support.cluster import hearsay, wait_for
+from support.raw import Raw, request_bytes
+from support.rights import ADMIN_LOGIN, ask as ask_as_admin, authorization, start_closed
 
 
 def ask(broker, host, method="GET", target="/cluster", headers=(), body=None):

@@ -16,10 +16,10 @@ import threading
 
 import pytest
 
-from cluster import BIN, Broker, Cluster, hearsay, wait_for
-from disk import cannot
-from releases import build
-from user_commands import refused, run, works
+from support.cluster import BIN, Broker, Cluster, hearsay, wait_for
+from support.disk import cannot
+from support.releases import build
+from support.user_commands import refused, run, works
 
 PORT = 3000
 ADDRESS = "192.0.2.7"  # given to the loopback device of the namespace

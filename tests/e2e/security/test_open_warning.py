@@ -9,10 +9,10 @@ import tempfile
 
 import pytest
 
-import npm
-from browser_page import Page
-from cluster import BIN, Broker, Cluster, clean_env, free_ports, wait_for
-from disk import cannot
+from support import npm
+from support.browser_page import Page
+from support.cluster import BIN, Broker, Cluster, clean_env, free_ports, wait_for
+from support.disk import cannot
 
 WARNING = "his broker is open"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from machines import AS_SERVICE, HAS_USERS, Network
+from support.machines import AS_SERVICE, HAS_USERS, Network
 
 pytestmark = pytest.mark.loopback_only
 

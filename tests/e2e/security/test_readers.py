@@ -4,9 +4,8 @@ import urllib.parse
 
 import pytest
 
-import cluster as harness
-import nats
-from rights import ADMIN_LOGIN, JsonClient, add_user, ask, authorization, digest, start_closed
+from support import cluster as harness, nats
+from support.rights import ADMIN_LOGIN, JsonClient, add_user, ask, authorization, digest, start_closed
 
 
 @pytest.fixture(scope="module")

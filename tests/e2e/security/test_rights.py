@@ -16,9 +16,9 @@ import urllib.parse
 
 import pytest
 
-import cluster as harness
-from raw import Closed
-from rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, start_closed
+from support import cluster as harness
+from support.raw import Closed
+from support.rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, start_closed
 
 # What a row needs.  LOGIN is any user; BROKER is something that no client may do.
 NOTHING, LOGIN, PUBLISH, SUBSCRIBE, MONITOR, ADMIN, BROKER = (
@@ -772,8 +772,8 @@ def test_an_entry_without_a_row_fails_the_build(tmp_path, table, entry, name):
     # Broken if a new way into the broker could be built without a test of its rights.
     for folder in ("src", "tools", "include"):
         shutil.copytree(os.path.join(harness.ROOT, folder), tmp_path / folder)
-    os.makedirs(tmp_path / "tests/e2e")
-    shutil.copy(__file__, tmp_path / "tests/e2e")
+    os.makedirs(tmp_path / "tests/e2e/security")
+    shutil.copy(__file__, tmp_path / "tests/e2e/security")
     shutil.copy(os.path.join(harness.ROOT, "Makefile"), tmp_path)
 
     def make(*arguments):

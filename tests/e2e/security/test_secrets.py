@@ -4,8 +4,8 @@ import pathlib
 
 import pytest
 
-from bridges import configure, reports, start
-from cluster import Broker, Cluster, wait_for
+from support.bridges import configure, reports, start
+from support.cluster import Broker, Cluster, wait_for
 
 pytestmark = pytest.mark.loopback_only
 

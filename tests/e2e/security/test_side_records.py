@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from charts import ON, import_text, midnight
-from cluster import Cluster, hearsay, wait_for
-from rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, start_closed
+from support.charts import ON, import_text, midnight
+from support.cluster import Cluster, hearsay, wait_for
+from support.rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, start_closed
 
 # In each pair, the private record sorts first.
 PRIVATE = ["$names/a/private", "$imports/1/a/private", "$imports/1"]

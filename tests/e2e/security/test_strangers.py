@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-import cluster as harness
-from raw import Raw, request, request_bytes
-from rights import HttpClient, JsonClient, MqttClient, add_user, ask, authorization, start_closed
+from support import cluster as harness
+from support.raw import Raw, request, request_bytes
+from support.rights import HttpClient, JsonClient, MqttClient, add_user, ask, authorization, start_closed
 
 FOREIGN_LOGINS = [("", {"Authorization": value}) for value in (
     "Negotiate YIIB", "Digest username=\"a\"", "AWS4-HMAC-SHA256 Credential=a", "token", "", "Basic", "Basic !!",

@@ -14,12 +14,11 @@ import time
 
 import pytest
 
-import mqtt
-import peer
-from certificates import make_cert, openssl, sign
-from cluster import BIN, SLOW, clean_env, curl, free_ports, hearsay, wait_for
-from tls import connect, context, get, read_until
-from users import add
+from support import mqtt, peer
+from support.certificates import make_cert, openssl, sign
+from support.cluster import BIN, SLOW, clean_env, curl, free_ports, hearsay, wait_for
+from support.tls import connect, context, get, read_until
+from support.users import add
 
 DAY = 24 * 3600
 

@@ -10,12 +10,12 @@ import urllib.parse
 
 import pytest
 
-import npm
-from browser import Browser
-from certificates import sign
-from cluster import free_ports, hearsay, wait_for
-from foreign_clients import Command
-from users import add, digest
+from support import npm
+from support.browser import Browser
+from support.certificates import sign
+from support.cluster import free_ports, hearsay, wait_for
+from support.foreign_clients import Command
+from support.users import add, digest
 
 IP = "127.0.0.1"
 

@@ -7,10 +7,10 @@ import subprocess
 
 import pytest
 
-from certificates import openssl
-from cluster import BIN, clean_env
-from disk import cannot
-from tls import get
+from support.certificates import openssl
+from support.cluster import BIN, clean_env
+from support.disk import cannot
+from support.tls import get
 
 
 def name_of(length, first="a"):

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-import npm
-from cluster import Http, hearsay, wait_for
-from listeners import may_connect, start, wait_for_line
-from raw import Closed
-from rights import HttpClient, JsonClient, MqttClient, digest
-from users import add, change
+from support import npm
+from support.cluster import Http, hearsay, wait_for
+from support.listeners import may_connect, start, wait_for_line
+from support.raw import Closed
+from support.rights import HttpClient, JsonClient, MqttClient, digest
+from support.users import add, change
 
 pytestmark = pytest.mark.loopback_only
 

@@ -6,11 +6,11 @@ import json
 
 import pytest
 
-import nats
-from browser_page import Page
-from cluster import hearsay, wait_for
-from terminal import Terminal
-from user_commands import admin, users, works
+from support import nats
+from support.browser_page import Page
+from support.cluster import hearsay, wait_for
+from support.terminal import Terminal
+from support.user_commands import admin, users, works
 
 CLIENT_ID_WARNING = "any client id, and read their history"
 

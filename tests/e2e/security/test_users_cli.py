@@ -11,9 +11,9 @@ import termios
 
 import pytest
 
-import mosquitto_setups
-from cluster import BIN, ROOT, clean_env, wait_for
-from user_commands import admin, refused, run, users, works
+from support import mosquitto_setups
+from support.cluster import BIN, ROOT, clean_env, wait_for
+from support.user_commands import admin, refused, run, users, works
 
 # Where `tools/setup --tests` unpacks it, or the system's.
 PASSWD = shutil.which("mosquitto_passwd", path=f"{ROOT}/build/mosquitto/usr/bin:{os.environ['PATH']}")

@@ -6,12 +6,12 @@ import struct
 
 import pytest
 
-import house
-from browser_page import Page, sign_in
-from cluster import free_ports, hearsay, wait_for
-from raw import Closed
-from releases import build
-from rights import ADMIN_LOGIN, JsonClient, MqttClient, add_user, ask, authorization, start_closed
+from support import house
+from support.browser_page import Page, sign_in
+from support.cluster import free_ports, hearsay, wait_for
+from support.raw import Closed
+from support.releases import build
+from support.rights import ADMIN_LOGIN, JsonClient, MqttClient, add_user, ask, authorization, start_closed
 
 
 def status(broker, login, method, path, body=None):

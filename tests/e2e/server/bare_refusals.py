@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, ROOT, Broker, clean_env, free_ports, hearsay
+from support.cluster import BIN, ROOT, Broker, clean_env, free_ports, hearsay
 
 FULL = f"{ROOT}/build/hearsay"
 pytestmark = pytest.mark.loopback_only

@@ -11,8 +11,8 @@ import struct
 
 import pytest
 
-from cluster import SLOW, pause, wait_for
-from raw import Raw, publish, request_bytes
+from support.cluster import SLOW, pause, wait_for
+from support.raw import Raw, publish, request_bytes
 
 
 def test_a_type_longer_than_all_stored_headers(broker):

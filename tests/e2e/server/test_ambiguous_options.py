@@ -5,8 +5,8 @@ import json
 import os
 import sqlite3
 
-from cluster import free_ports, hearsay
-from terminal import Terminal
+from support.cluster import free_ports, hearsay
+from support.terminal import Terminal
 
 
 def configure(cluster, text):

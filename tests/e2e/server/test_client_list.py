@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-import cluster as harness
-from browser_page import PHONE, Page
-from cluster import wait_for
-from mqtt import Wire, packet, subscribe, text
+from support import cluster as harness
+from support.browser_page import PHONE, Page
+from support.cluster import wait_for
+from support.mqtt import Wire, packet, subscribe, text
 
 ODD = "a/../b?c#%41 +\"\\<b>é"
 

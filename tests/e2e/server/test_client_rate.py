@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from bridges import start
-from cluster import JsonSocket, free_ports, wait_for
-from rights import MqttClient
+from support.bridges import start
+from support.cluster import JsonSocket, free_ports, wait_for
+from support.rights import MqttClient
 
 COUNT, RATE = 200, 100
 

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from cluster import Http, JsonSocket, curl, wait_for
+from support.cluster import Http, JsonSocket, curl, wait_for
 
 
 def test_descriptors_used_up(cluster):

@@ -7,8 +7,8 @@ import sqlite3
 
 import pytest
 
-from cluster import free_ports, hearsay, wait_for
-from raw import Stream
+from support.cluster import free_ports, hearsay, wait_for
+from support.raw import Stream
 
 
 @pytest.fixture

@@ -11,12 +11,12 @@ from collections.abc import Callable
 
 import pytest
 
-import mqtt
-from bridges import start
-from certificates import make_cert
-from cluster import Broker, Cluster, wait_for
-from raw import Raw, request_bytes
-from rights import MqttClient
+from support import mqtt
+from support.bridges import start
+from support.certificates import make_cert
+from support.cluster import Broker, Cluster, wait_for
+from support.raw import Raw, request_bytes
+from support.rights import MqttClient
 
 pytestmark = pytest.mark.both_engines
 

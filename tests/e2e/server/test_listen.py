@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from cluster import free_ports, hearsay
+from support.cluster import free_ports, hearsay
 
 
 def healthz(ip, port):

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-import mqtt
-from cluster import curl, hearsay
-from listeners import at, may_connect, start, wait_for_line
-from raw import Closed
-from rights import HttpClient, JsonClient, MqttClient, add_user
+from support import mqtt
+from support.cluster import curl, hearsay
+from support.listeners import at, may_connect, start, wait_for_line
+from support.raw import Closed
+from support.rights import HttpClient, JsonClient, MqttClient, add_user
 
 pytestmark = pytest.mark.loopback_only
 

@@ -5,8 +5,8 @@ import os
 
 import pytest
 
-from cluster import wait_for
-from hooks import hook, write
+from support.cluster import wait_for
+from support.hooks import hook, write
 
 
 def modules_of(broker, start):

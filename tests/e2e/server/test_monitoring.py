@@ -9,7 +9,7 @@ import urllib.parse
 import pytest
 import yaml
 
-from cluster import ROOT, SLOW, Http, clean_env, free_ports, wait_for
+from support.cluster import ROOT, SLOW, Http, clean_env, free_ports, wait_for
 
 PROMETHEUS = os.path.join(ROOT, "build", "prometheus", "usr", "bin")
 needs_prometheus = pytest.mark.skipif(not os.path.exists(PROMETHEUS), reason="no Prometheus: tools/setup --long")

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from cluster import BIN, ROOT, clean_env
+from support.cluster import BIN, ROOT, clean_env
 
 
 def is_native_x86_64():
@@ -20,7 +20,7 @@ def is_native_x86_64():
 @pytest.mark.parametrize("error", ["ENOSYS", "EPERM"])
 def test_a_broker_and_its_commands_on_an_old_kernel(cluster, tmp_path, error):
     # Broken if the program needs a recent system call, and so fails on a NAS with an old kernel.
-    launcher = [sys.executable, "-S", os.path.join(ROOT, "tests/e2e/old_kernel.py"), error]
+    launcher = [sys.executable, "-S", os.path.join(ROOT, "tests/e2e/server/old_kernel.py"), error]
     scratch = tmp_path / "scratch"
     scratch.mkdir()
     [broker] = cluster.make(1, launcher=launcher)

@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-import cluster as harness
-from cluster import JsonSocket, hearsay, wait_for
-from mqtt import Wire, packet, subscribe, text
+from support import cluster as harness
+from support.cluster import JsonSocket, hearsay, wait_for
+from support.mqtt import Wire, packet, subscribe, text
 
 TIME = r"20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z"
 UPGRADE = (b"GET /mqtt HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from certificates import make_cert
-from cluster import free_ports, hearsay, wait_for
-from listeners import at, may_connect, start, wait_for_line
+from support.certificates import make_cert
+from support.cluster import free_ports, hearsay, wait_for
+from support.listeners import at, may_connect, start, wait_for_line
 
 pytestmark = pytest.mark.loopback_only
 

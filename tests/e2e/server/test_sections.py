@@ -9,9 +9,9 @@ import sqlite3
 
 import pytest
 
-from cluster import BIN, JETSTREAM, free_ports, hearsay, wait_for
-from endpoint import Endpoint
-from releases import build
+from support.cluster import BIN, JETSTREAM, free_ports, hearsay, wait_for
+from support.endpoint import Endpoint
+from support.releases import build
 
 pytestmark = pytest.mark.loopback_only
 

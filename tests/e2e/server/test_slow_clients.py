@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from cluster import hearsay, wait_for
-from mqtt import Wire, packet, text
-from raw import Raw, publish
+from support.cluster import hearsay, wait_for
+from support.mqtt import Wire, packet, text
+from support.raw import Raw, publish
 
 PAGE = 600_000  # bytes, more than the systems on both sides hold
 

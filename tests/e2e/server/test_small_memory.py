@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from cluster import SLOW, wait_for
-from disk import MiB, cannot
-from small_container import SmallContainer
+from support.cluster import SLOW, wait_for
+from support.disk import MiB, cannot
+from support.small_container import SmallContainer
 
 
 @pytest.fixture

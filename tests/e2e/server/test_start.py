@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 
-from cluster import BIN, clean_env, curl, free_ports, hearsay, wait_for
+from support.cluster import BIN, clean_env, curl, free_ports, hearsay, wait_for
 
 
 def start(folder, *args, port=None):

@@ -8,12 +8,12 @@ import threading
 
 import pytest
 
-import mqtt
-from certificates import make_cert
-from cluster import SLOW, Http, JsonSocket, hearsay, wait_for
-from subscribers import Json, Sse, Stream
-from threads import ALWAYS, send_in_pieces, start
-from tls import connect
+from support import mqtt
+from support.certificates import make_cert
+from support.cluster import SLOW, Http, JsonSocket, hearsay, wait_for
+from support.subscribers import Json, Sse, Stream
+from support.threads import ALWAYS, send_in_pieces, start
+from support.tls import connect
 
 
 def thread_names(broker):

@@ -10,12 +10,12 @@ import threading
 
 import pytest
 
-import mqtt
-from certificates import make_cert
-from cluster import Http
-from mqtt import HANDSHAKE
-from threads import ALWAYS, send_in_pieces, start
-from tls import connect
+from support import mqtt
+from support.certificates import make_cert
+from support.cluster import Http
+from support.mqtt import HANDSHAKE
+from support.threads import ALWAYS, send_in_pieces, start
+from support.tls import connect
 
 NEVER = ["--threads", "0"]
 BODIES = [b"%d" % i + (b"", b'"\n\x01', b"\xff")[i % 3] + b"." * (i * 37 % 400) for i in range(500)]

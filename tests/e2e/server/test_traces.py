@@ -6,8 +6,8 @@ import socket
 
 import pytest
 
-from cluster import free_ports, hearsay, wait_for
-from peer import Peer, encode
+from support.cluster import free_ports, hearsay, wait_for
+from support.peer import Peer, encode
 
 FORGED = 'no", "level":"error"} \\ {"level":"error'
 

@@ -7,9 +7,8 @@ import struct
 
 import pytest
 
-import mqtt
-import peer
-from cluster import SLOW, wait_for
+from support import mqtt, peer
+from support.cluster import SLOW, wait_for
 
 CROWD = 8000
 STREAMS = 6000

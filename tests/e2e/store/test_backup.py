@@ -10,8 +10,8 @@ import threading
 
 import pytest
 
-from client import Client
-from cluster import BIN, clean_env, wait_for
+from support.client import Client
+from support.cluster import BIN, clean_env, wait_for
 
 
 def run(*args, code=0, **how):

@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-import mqtt
-from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
-from deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
-from disk import sqlite
-from raw import Raw, Stream, request_bytes
+from support import mqtt
+from support.cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
+from support.deferred import LONG_INTERVAL, defer, on_disk, use_up_commits
+from support.disk import sqlite
+from support.raw import Raw, Stream, request_bytes
 
 LINES = {"Content-Type": "application/x-ndjson"}
 

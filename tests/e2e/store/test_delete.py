@@ -9,13 +9,13 @@ import time
 
 import pytest
 
-from cluster import free_ports, hearsay, wait_for
-from deletion import MARK, bodies, delete
-from disk import MiB, SmallDisk, runs_as_root
-from messages import RETAIN, publish_lines
-from mixed_cluster import Versioned
-from releases import build
-from terminal import Terminal
+from support.cluster import free_ports, hearsay, wait_for
+from support.deletion import MARK, bodies, delete
+from support.disk import MiB, SmallDisk, runs_as_root
+from support.messages import RETAIN, publish_lines
+from support.mixed_cluster import Versioned
+from support.releases import build
+from support.terminal import Terminal
 
 
 def marked_files(broker):

@@ -10,10 +10,10 @@ import sqlite3
 
 import pytest
 
-import groups
-from cluster import SLOW, Http, JsonSocket, free_ports, hearsay, wait_for
-from disk import MiB, Shim, runs_as_root
-from load import Worker
+from support import groups
+from support.cluster import SLOW, Http, JsonSocket, free_ports, hearsay, wait_for
+from support.disk import MiB, Shim, runs_as_root
+from support.load import Worker
 
 
 def post(broker, body, topic="load", query="", timeout=30):

@@ -7,10 +7,10 @@ from contextlib import closing
 
 import pytest
 
-from cluster import BIN, free_ports, hearsay, wait_for
-from mixed_cluster import group
-from releases import build
-from retention import ruled
+from support.cluster import BIN, free_ports, hearsay, wait_for
+from support.mixed_cluster import group
+from support.releases import build
+from support.retention import ruled
 
 QUICK = ["--sync-interval", "0", "--tail-bytes", "0"]  # a round each second; peers are served from the file
 RETAIN = {"Hearsay-Retain": "1"}

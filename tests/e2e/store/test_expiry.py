@@ -4,13 +4,13 @@ import signal
 
 import pytest
 
-import mqtt
-from clocks import LOOKS_OFTEN
-from cluster import free_ports, wait_for
-from groups import call, done, make, show, take
-from messages import retained
-from raw import Raw, Stream, request
-from retention import ruled
+from support import mqtt
+from support.clocks import LOOKS_OFTEN
+from support.cluster import free_ports, wait_for
+from support.groups import call, done, make, show, take
+from support.messages import retained
+from support.raw import Raw, Stream, request
+from support.retention import ruled
 
 SOON = {"Hearsay-Expire": "1s"}
 SSE, LINES = "text/event-stream", "application/x-ndjson"

@@ -7,8 +7,8 @@ import struct
 
 import pytest
 
-from cluster import Http, free_ports, wait_for
-from disk import flip, flip_in, sqlite
+from support.cluster import Http, free_ports, wait_for
+from support.disk import flip, flip_in, sqlite
 
 PAGE = 4096
 BODIES = "select hex(body) from messages"

@@ -7,10 +7,10 @@ import threading
 
 import pytest
 
-from cluster import Http, JsonSocket, free_ports, wait_for
-from disk import Shim
-from load import Worker
-from mqtt import Wire, packet, text
+from support.cluster import Http, JsonSocket, free_ports, wait_for
+from support.disk import Shim
+from support.load import Worker
+from support.mqtt import Wire, packet, text
 
 
 @pytest.fixture

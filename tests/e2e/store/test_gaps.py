@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-import cluster as harness
-from peer import Peer, Stream, message
-from raw import Raw, publish, request, request_bytes
-from retention import SHORT, place, wait_expired
+from support import cluster as harness
+from support.peer import Peer, Stream, message
+from support.raw import Raw, publish, request, request_bytes
+from support.retention import SHORT, place, wait_expired
 
 
 def get_page(broker, target):

@@ -12,8 +12,8 @@ import time
 
 import pytest
 
-from cluster import SLOW, Http, JsonSocket, free_ports, wait_for
-from load import Worker
+from support.cluster import SLOW, Http, JsonSocket, free_ports, wait_for
+from support.load import Worker
 
 GATHERING_S = 0.09  # of a poll, and a little less: MORE_MS of http_poll.c
 PAUSE = 15_000  # messages of 100 bytes: more than what is in memory and on the way

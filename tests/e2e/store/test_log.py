@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from cluster import wait_for
+from support.cluster import wait_for
 
 
 def test_select_from_the_views_while_it_runs(three):

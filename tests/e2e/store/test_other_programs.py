@@ -12,7 +12,7 @@ import threading
 
 import pytest
 
-from cluster import ROOT, hearsay, pause, wait_for
+from support.cluster import ROOT, hearsay, pause, wait_for
 
 LITESTREAM = os.path.join(ROOT, "build", "litestream", "bin", "litestream")
 

@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from cluster import wait_for
-from documents import questions
-from load import Load
+from support.cluster import wait_for
+from support.documents import questions
+from support.load import Load
 
 RATE, WINDOW_S = 10_000, 0.7
 

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, clean_env, free_ports
+from support.cluster import BIN, clean_env, free_ports
 
 REASON = "Too many levels of symbolic links"
 

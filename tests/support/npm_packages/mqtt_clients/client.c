@@ -1,4 +1,4 @@
-/* Paho for C as a command: ../test_mqtt_clients.py says what it is asked to do.
+/* Paho for C as a command: test_mqtt_clients.py says what it is asked to do.
  * This is its older interface, whose programs connect again themselves: in Debian 12 the newer one
  * sends garbage after it lost a connection (paho.mqtt.c#1592). */
 #include <MQTTClient.h>

@@ -1,4 +1,4 @@
-// MQTT.js as a command, in Node and in a page: ../test_mqtt_clients.py says what it is asked to do.
+// MQTT.js as a command, in Node and in a page: test_mqtt_clients.py says what it is asked to do.
 const inPage = typeof window !== 'undefined'
 const library = inPage ? window.mqtt : require('mqtt')
 const words = inPage ? decodeURIComponent(location.search.slice(1)).split(' ') : process.argv.slice(2)

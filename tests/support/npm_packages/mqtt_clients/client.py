@@ -1,4 +1,4 @@
-"""Paho for Python as a command: ../test_mqtt_clients.py says what it is asked to do."""
+"""Paho for Python as a command: test_mqtt_clients.py says what it is asked to do."""
 import sys
 import threading
 

@@ -1,4 +1,4 @@
-// One user's clients over TLS, in Node and in a page: ../test_tls_clients.py says what must come out.
+// One user's clients over TLS, in Node and in a page: test_tls_clients.py says what must come out.
 // Each publishes 0, 1 and so on, one after the other, and tells of each tenth; none connects again by itself.
 const inPage = typeof window !== 'undefined'
 const library = inPage ? window.mqtt : require('mqtt')
