@@ -7,6 +7,9 @@
 # LIBCURL=0 without outgoing HTTP (hooks, key sets), which is built where libcurl 7.87 or later is
 # TARGET=amd64, arm64, armhf or musl   for that system, in build/TARGET (docs/operation/INSTALL.md)
 # CC, AR, PKG_CONFIG, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
+
+# With its built-in rules, make would spend three seconds on finding out that nothing has changed.
+MAKEFLAGS += --no-builtin-rules
 CC      ?= gcc
 SAN     ?=
 TSAN    ?=
@@ -45,6 +48,11 @@ ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -O0 --coverage
 LDFLAGS  += --coverage -Wl,--undefined=__gcov_dump
 endif
 
+# The loader would relocate 15 MB of the sanitizers' tables at each start of a program.
+PROGRAM_LDFLAGS = $(LDFLAGS) $(if $(SAN),-no-pie)
+# gold links the many test programs in half the time.
+TEST_LDFLAGS    = $(PROGRAM_LDFLAGS) $(if $(TARGET),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
+
 # Not optimized, tests are compiled in a fifth of the time.
 $(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O% -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -include tests/unit_file.h
 
@@ -62,9 +70,11 @@ src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
 FOLDERS   = base core codec store io server client load cli
 ARCHIVES  = $(patsubst %,$(BUILD)/lib%.a,base core codec store io server client load llhttp)
-# Each folder that has _test.c files gets one test program, such as build/src/core/log/tests.
+# Each folder that has _test.c files gets one test program, such as build/src/core/log/tests.  The
+# folders of the scenarios share one.
 TEST_SOURCES := $(foreach d,src sim tests/scenario tests/crash bench,$(call files_in,$(d),*_test.c))
-programs_in   = $(patsubst %,$(BUILD)/%tests,$(filter $(1)/%,$(sort $(dir $(TEST_SOURCES)))))
+programs_of   = $(patsubst %,$(BUILD)/%tests,$(sort $(patsubst sim/whole/scenarios/%,sim/whole/scenarios/,$(dir $(1)))))
+programs_in   = $(call programs_of,$(filter $(1)/%,$(TEST_SOURCES)))
 TESTS        := $(foreach d,sim tests src bench,$(call programs_in,$(d)))
 
 .DELETE_ON_ERROR:
@@ -78,6 +88,7 @@ help:
 #: make                     build/hearsay and the archives
 #: make check               unit tests and the rules of the source tree
 #: make test                unit tests and scenarios; ONLY='core/log|wills' selects them by a pattern
+#: make test TEST_FILES=... builds and runs only the tests of these _test.c files
 #: make SAN=1 test-parsers  the unit tests of all parsers, under AddressSanitizer and UBSan
 #: make tidy                the rules of the source tree, and linters for new files (tools/setup --tests --ci)
 #: make format              lays out C, and new Python, JavaScript, CSS and shell files, in place
@@ -96,7 +107,7 @@ LINK = $(BUILD)/libserver.a $(BUILD)/libclient.a $(BUILD)/libload.a $(BUILD)/lib
 
 # Under another name, since somebody may start it meanwhile.
 $(BUILD)/hearsay: $(call obj_of,cli) $(LINK)
-	$(CC) $(LDFLAGS) -o $@.new $^ $(LIBS) && mv -f $@.new $@
+	$(CC) $(PROGRAM_LDFLAGS) -o $@.new $^ $(LIBS) && mv -f $@.new $@
 
 define archive
 $(BUILD)/lib$(1).a: $(call obj_of,$(1))
@@ -162,9 +173,9 @@ $(BUILD)/libsim.a: $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c sim/main.c,
                      tests/scenario/story.c)
 	rm -f $@ && $(AR) rcs $@ $^
 
-$(foreach t,$(TESTS),$(eval $(t): $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(t:$(BUILD)/%tests=%)*_test.c))))
+$(foreach s,$(TEST_SOURCES),$(eval $(call programs_of,$(s)): $(BUILD)/$(s:.c=.o)))
 $(TESTS): $(BUILD)/tests/unit_main.o
-	$(CC) $(LDFLAGS) -o $@.new $(filter %.o,$^) $(TEST_LINK) $(TEST_WRAP:%=-Wl,--wrap=%) $(TEST_LIBS) && mv -f $@.new $@
+	$(CC) $(TEST_LDFLAGS) -o $@.new $(filter %.o,$^) $(TEST_LINK) $(TEST_WRAP:%=-Wl,--wrap=%) $(TEST_LIBS) && mv -f $@.new $@
 TEST_LINK = $(filter %.a,$^) $(LIBS)
 
 # A test links what its folder may know, and nothing else.
@@ -184,9 +195,9 @@ $(BUILD)/sim/tests $(BUILD)/tests/scenario/tests: $(call lib_of,sim store codec 
 $(BUILD)/libcli.a: $(filter-out %/main.o %/broker.o,$(call obj_of,cli))
 	rm -f $@ && $(AR) rcs $@ $^
 
-# LENGTH=short or long runs only the tests that tests/long-units.txt leaves out or names.
-test: $(TESTS)
-	tools/run-tests $(LENGTH:%=--%) $(if $(ONLY),--only '$(ONLY)') $^
+# LENGTH=short leaves out the tests that are marked with LONG_TEST, and LENGTH=long runs only those.
+test: $(if $(TEST_FILES),$(call programs_of,$(TEST_FILES)),$(TESTS))
+	tools/run-tests $(LENGTH:%=--%) $(TEST_FILES:%=--file %) $(if $(ONLY),--only '$(ONLY)') $^
 test-programs: $(TESTS)
 .PHONY: test-programs
 

@@ -1,4 +1,5 @@
 /* swarm_test - the simulator itself: what it reports can be repeated, and is a trial. */
+#include "tests/long_test.h"
 #include "tests/unit.h"
 
 #include "sim/swarm.h"
@@ -23,6 +24,7 @@ run_seed(uint64_t seed)
 }
 
 /* A seed would tell of a violation that nobody can look at a second time. */
+LONG_TEST(the_same_seed_gives_the_same_run);
 static void
 the_same_seed_gives_the_same_run(void **state)
 {

@@ -1,4 +1,5 @@
 /* The main() of each folder's test program.  unit_file.h explains how the files get here. */
+#include "tests/long_test.h"
 #include "tests/unit.h"
 
 #include <stdbool.h>
@@ -8,13 +9,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { FILES_MAX = 256, EXIT_USAGE = 2 };
+enum { FILES_MAX = 256, MARKS_MAX = 256, EXIT_USAGE = 2 };
 
 struct file {
     const char *path;
     int (*run)(void);
 };
 
+struct mark {
+    const char *path, *name;
+};
+
+static struct mark        long_tests[MARKS_MAX];
+static size_t             long_count;
 static struct file        files[FILES_MAX];
 static size_t             file_count;
 static const struct file *listed_file; /* while this is set, tests are printed instead of run */
@@ -29,6 +36,14 @@ unit_add_file(const char *path, int (*run)(void))
     if (file_count == FILES_MAX)
         abort();
     files[file_count++] = (struct file){path, run};
+}
+
+void
+unit_mark_long(const char *path, const char *name)
+{
+    if (long_count == MARKS_MAX)
+        abort();
+    long_tests[long_count++] = (struct mark){path, name};
 }
 
 int
@@ -88,6 +103,11 @@ main(int argc, char **argv)
             listed_file->run();
         return 0;
     }
+    if (argc == 2 && strcmp(argv[1], "--list-long") == 0) {
+        for (size_t i = 0; i < long_count; i++)
+            printf("%s %s\n", long_tests[i].path, long_tests[i].name);
+        return 0;
+    }
     const struct file *file = argc <= 3 ? find_file(argv[1]) : NULL;
     if (file) {
         wanted_test = argv[2];
@@ -95,7 +115,9 @@ main(int argc, char **argv)
         if (!wanted_test || has_found_test)
             return failed != 0;
     }
-    fprintf(stderr, "usage: %s [FILE [TEST]]\nThe option --list prints its files and tests.\n",
+    fprintf(stderr,
+            "usage: %s [FILE [TEST]]\n"
+            "The option --list prints its files and tests, and --list-long only the long ones.\n",
             argv[0]);
     return EXIT_USAGE;
 }

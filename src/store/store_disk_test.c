@@ -1,6 +1,7 @@
 /* What only a store with a disk can get wrong: crashes, failing writes, foreign files. */
 #include "store/store.h"
 
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include <fcntl.h>
@@ -258,6 +259,7 @@ pread64(int fd, void *p, size_t n, off64_t at)
 
 /* If this failed, a large log would keep a broker from coming back at once.  A start reads the WAL
  * and the end of the log, a few times at most, but never the whole log. */
+LONG_TEST(a_million_messages_open_at_once_after_a_crash);
 static void
 a_million_messages_open_at_once_after_a_crash(void **state)
 {
@@ -558,6 +560,7 @@ read_on(void *arg)
 }
 
 /* Without it readers that take turns leave no moment for the WAL to begin anew. */
+LONG_TEST(readers_that_never_rest_cost_no_wal);
 static void
 readers_that_never_rest_cost_no_wal(void **state)
 {

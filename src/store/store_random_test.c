@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "core/types/vector.h"
 #include "store/store_page.h"
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 enum { WRITERS = 5, SEEDS = 6, STEPS = 120 };
@@ -401,6 +402,7 @@ restart(struct story *s)
 }
 
 /* Without it the simulator proves things of a store that nobody runs. */
+LONG_TEST(both_stores_say_the_same);
 static void
 both_stores_say_the_same(void **state)
 {

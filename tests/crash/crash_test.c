@@ -3,6 +3,7 @@
  *
  * Some cuts are drawn from a seed; `make crash` (CRASH_ALL=1) takes all of them, CRASH_SEED=n
  * another story.  CRASH_PART=2/6 takes the second of six shares of the cuts: all six are all. */
+#include "tests/long_test.h"
 #include "tests/unit.h"
 
 #include "base/blob.h"
@@ -425,6 +426,7 @@ add_up(const struct tally *t)
 }
 
 /* Without it power that fails takes what was acknowledged, or leaves half of something. */
+LONG_TEST(power_may_fail_at_any_moment);
 static void
 power_may_fail_at_any_moment(void **state)
 {

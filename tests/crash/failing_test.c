@@ -5,6 +5,7 @@
  * refuses to base/mem.  `make test` passes over some k; `make crash` (CRASH_ALL=1) takes all
  * but of SQLite's calls for memory, and `make crash-memory` (CRASH_ALL=2) all of those.
  * CRASH_PART=2/6 takes the second of six shares of the k. */
+#include "tests/long_test.h"
 #include "tests/unit.h"
 
 #include "base/trace.h"
@@ -270,6 +271,7 @@ each_of(const struct fault *row, size_t count)
 }
 
 /* Without it a disk that is full, or fails, takes the process or what it had acknowledged. */
+LONG_TEST(any_call_of_the_file_may_fail);
 static void
 any_call_of_the_file_may_fail(void **state)
 {
@@ -302,6 +304,7 @@ any_call_of_the_file_may_fail(void **state)
 }
 
 /* Without it a broker goes on after a sync that failed, and loses what it acknowledges. */
+LONG_TEST(a_sync_that_fails_ends_the_process);
 static void
 a_sync_that_fails_ends_the_process(void **state)
 {
@@ -314,6 +317,7 @@ a_sync_that_fails_ends_the_process(void **state)
 }
 
 /* Without it memory that runs out takes more than the process. */
+LONG_TEST(memory_may_run_out);
 static void
 memory_may_run_out(void **state)
 {

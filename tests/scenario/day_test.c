@@ -2,6 +2,7 @@
  *
  * Everything the simulator checks after each event holds for 24 hours, and what is kept in
  * memory, on disk and in cursors at the end of the day is what it was in the morning. */
+#include "tests/long_test.h"
 #include "tests/unit.h"
 
 #include "story.h"
@@ -99,6 +100,7 @@ run_minutes(struct day *d, uint32_t from, uint32_t to)
 }
 
 /* Something would grow, or some invariant break, only after hours. */
+LONG_TEST(a_day_goes_by);
 static void
 a_day_goes_by(void **state)
 {

@@ -4,6 +4,7 @@
  * has to name its rule and no other.  If the case has a fault, that fault has to excuse the
  * anomaly, unless it concerns another message, another broker or another time. */
 #include "sim/whole/rules/judge.h"
+#include "tests/long_test.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -1802,6 +1803,7 @@ judge(void (*anomaly)(void), void (*fault)(void), struct verdict *verdict)
     return violated;
 }
 
+LONG_TEST(each_anomaly_violates_its_rule_unless_its_fault_excuses_it);
 static void
 each_anomaly_violates_its_rule_unless_its_fault_excuses_it(void **state)
 {

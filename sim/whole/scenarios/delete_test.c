@@ -3,6 +3,7 @@
 
 #include "server/embedded/embedded.h"
 #include "sim/whole/world_private.h"
+#include "tests/long_test.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -301,6 +302,7 @@ count_deletions(uint32_t broker)
 }
 
 /* A cleaner that deletes one topic after the other would use up the cluster's deletions. */
+LONG_TEST(thousands_of_deletions_leave_room_for_the_next);
 SCENARIO(thousands_of_deletions_leave_room_for_the_next)
 {
     start_cluster(1);

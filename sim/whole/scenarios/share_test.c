@@ -3,6 +3,7 @@
 
 #include "front/mqtt/mqtt.h"
 #include "sim/whole/world_private.h"
+#include "tests/long_test.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -663,6 +664,7 @@ SCENARIO(two_brokers_swap_their_addresses)
 }
 
 /* A progress that is too long for one frame would never reach the peers, or would have no limit. */
+LONG_TEST(a_share_holds_65536_messages_in_flight);
 SCENARIO(a_share_holds_65536_messages_in_flight)
 {
     enum { LIMIT = 65536, WINDOW = 4096, BEYOND = 10 };

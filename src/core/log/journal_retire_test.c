@@ -7,6 +7,7 @@
 #include "core/types/vector.h"
 
 #include "tests/core_kit.h"
+#include "tests/long_test.h"
 
 enum { S = 7, HEAD = 3 };
 
@@ -319,6 +320,7 @@ waivers_are_forgotten(void **state)
 }
 
 /* Broken when a log full of retired streams stops a start, or a step of retention. */
+LONG_TEST(retired_streams_are_limited);
 static void
 retired_streams_are_limited(void **state)
 {

@@ -1,6 +1,7 @@
 /* Queries over the messages of tests/influx_kit.h.  tests/e2e/history/test_influxql_alike.py compares
  * thousands of others with InfluxDB. */
 #include "tests/influx_kit.h"
+#include "tests/long_test.h"
 #include "tests/unit.h"
 
 /* Expects that the answer contains the text, in which a ' stands for a ". */
@@ -183,6 +184,7 @@ refusals(void **state)
         expect(cases[i][0], cases[i][1]);
 }
 
+LONG_TEST(limits);
 static void
 limits(void **state)
 {

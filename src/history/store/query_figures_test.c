@@ -3,6 +3,7 @@
 #include "history/series/course.h"
 
 #include "base/mem.h"
+#include "tests/long_test.h"
 #include "tests/readings_kit.h"
 
 #include <math.h>
@@ -308,6 +309,7 @@ faulty_meters_count_what_was_used(void **state)
 }
 
 /* Broken if the same goes wrong with many readings in an hour. */
+LONG_TEST(busy_meters_count_what_was_used);
 static void
 busy_meters_count_what_was_used(void **state)
 {

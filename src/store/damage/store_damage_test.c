@@ -3,6 +3,7 @@
 #include "store/store.h"
 
 #include "base/trace.h"
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include <fcntl.h>
@@ -719,6 +720,7 @@ starts(struct log *l, bool *is_sound)
 
 /* Without it some bit of the file is read as a message that nobody wrote, hides one, or ends
  * the process. */
+LONG_TEST(no_flipped_bit_is_believed);
 static void
 no_flipped_bit_is_believed(void **state)
 {

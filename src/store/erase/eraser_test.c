@@ -6,6 +6,7 @@
 #include "core/types/types_erased.h"
 #include "store/store_estimate.h"
 #include "store/whole/whole.h"
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #define START_MS INT64_C(1700000000000) /* the time in the kit's batches */
@@ -595,6 +596,7 @@ a_deletion_waits_for_readers_but_not_for_room(void **state)
 }
 
 /* Broken if a failed write makes the pass skip messages, or makes the store refuse commits. */
+LONG_TEST(a_pass_survives_failed_writes);
 static void
 a_pass_survives_failed_writes(void **state)
 {

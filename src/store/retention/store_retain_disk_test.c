@@ -2,6 +2,7 @@
 #include "store/store.h"
 
 #include "base/prng.h"
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include <sqlite3.h>
@@ -263,6 +264,7 @@ removals_are_added_up_now_and_then(void **state)
 }
 
 /* Without it a cluster of processes that come and go grows a table without end. */
+LONG_TEST(only_so_many_retired_streams_are_remembered);
 static void
 only_so_many_retired_streams_are_remembered(void **state)
 {
@@ -714,6 +716,7 @@ topics_are_right(struct disk *d, const struct told *told)
 
 /* Without it a crash leaves floors without what they stand for, messages that are counted
  * and gone, or a topic without its newest message. */
+LONG_TEST(a_crash_at_any_write_leaves_all_or_nothing);
 static void
 a_crash_at_any_write_leaves_all_or_nothing(void **state)
 {

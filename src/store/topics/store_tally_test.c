@@ -2,6 +2,7 @@
  * moment.  load_state() is what a start after kill -9 does. */
 #include "store/store_private.h"
 
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 enum { TOPICS = 1000, BATCH = 100, NAME_BYTES = 24 };
@@ -255,6 +256,7 @@ publish_at_random(struct lab *l, const struct retention *policy)
     blob_drop(c.batch);
 }
 
+LONG_TEST(a_start_finds_the_counts_at_any_moment);
 static void
 a_start_finds_the_counts_at_any_moment(void **state)
 {

@@ -1,6 +1,7 @@
 /* A disk of a few MiB: what is committed must leave enough of it to be emptied again. */
 #include "store/store.h"
 
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include <dirent.h>
@@ -174,6 +175,7 @@ stop(struct disk *d)
 
 /* Without it a commit makes the file so large that what is left beside it is never enough
  * again, although retention freed all that is in it. */
+LONG_TEST(a_disk_that_was_full_has_room_once_it_is_empty);
 static void
 a_disk_that_was_full_has_room_once_it_is_empty(void **state)
 {
