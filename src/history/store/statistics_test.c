@@ -1,5 +1,5 @@
 /* The statistics without a log, under a clock that the tests set.  The scenarios of
- * sim/whole/scenarios/statistics_test.c have the log and the peers. */
+ * sim/whole/scenarios/history/statistics_test.c have the log and the peers. */
 #include "history/store/pages.h"
 
 #include "base/blob.h"

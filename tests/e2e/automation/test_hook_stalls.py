@@ -1,4 +1,4 @@
-"""A request that libcurl has not sent when its broker stalls. sim/whole/scenarios/hook_stalls_test.c has the other cases."""
+"""A request that libcurl has not sent when its broker stalls. sim/whole/scenarios/automation/hook_stalls_test.c has the other cases."""
 
 import threading
 

@@ -1,4 +1,4 @@
-"""Hooks (docs/reference/HOOKS.md) with real libcurl and real HTTP servers. sim/whole/scenarios/hooks_test.c has the long waits."""
+"""Hooks (docs/reference/HOOKS.md) with real libcurl and real HTTP servers. sim/whole/scenarios/automation/hooks_test.c has the long waits."""
 
 import contextlib
 import itertools

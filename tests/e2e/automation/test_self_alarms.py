@@ -1,4 +1,4 @@
-"""The broker watches itself. sim/whole/scenarios/self_alarms_test.c has the long waits."""
+"""The broker watches itself. sim/whole/scenarios/automation/self_alarms_test.c has the long waits."""
 
 import os
 

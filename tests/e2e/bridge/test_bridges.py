@@ -1,4 +1,4 @@
-"""Bridges to real brokers: Hearsay clusters and Mosquitto. sim/whole/scenarios/bridges_test.c has more faults."""
+"""Bridges to real brokers: Hearsay clusters and Mosquitto. sim/whole/scenarios/bridge/bridges_test.c has more faults."""
 
 import os
 import re

@@ -1,6 +1,6 @@
 """A broker that is behind (src/core/past.h), with real processes, also beside the last release.
 
-sim/whole/scenarios/behind_test.c has the cases that depend on exact timing."""
+sim/whole/scenarios/cluster/behind_test.c has the cases that depend on exact timing."""
 
 import pathlib
 

@@ -1,6 +1,6 @@
 """Sparkplug nodes of the npm package sparkplug-client, whose births are not on the topic of their wills.
 
-sim/whole/scenarios/wills_test.c has the cases that depend on exact timing."""
+sim/whole/scenarios/mqtt/wills_test.c has the cases that depend on exact timing."""
 
 import collections
 import subprocess

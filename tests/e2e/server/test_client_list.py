@@ -1,4 +1,4 @@
-"""`hearsay clients`, its routes and its view in the page. sim/whole/scenarios/clients_test.c has the cases with faults."""
+"""`hearsay clients`, its routes and its view in the page. sim/whole/scenarios/server/clients_test.c has the cases with faults."""
 import json
 import re
 
