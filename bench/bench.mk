@@ -1,6 +1,6 @@
-# bench.mk - the load generators; bench/run starts brokers and measures.
+# bench.mk - the load generators; bench/server/run starts brokers and measures.
 #   make bench                 prints a table
-#   make bench BENCH='json'    only that question; bench/run lists them
+#   make bench BENCH='json'    only that question; bench/server/run lists them
 BENCH ?=
 #   make soak-load SOAK="--seconds 60"   two brokers under steady load: nothing may grow (half an hour)
 #   make soak T=30m PARTS="seeds chaos"  that, the simulator, the fuzzers, chaos and crashes (tools/soak)
@@ -8,106 +8,106 @@ SOAK  ?=
 PARTS ?=
 # The T of make fuzz has a default of its own.
 SOAK_T = $(if $(filter command environment,$(firstword $(origin T))),$(T),30m)
-$(addprefix $(BUILD)/bench/,bare lagging sink): %: %.o $(BUILD)/libload.a
+$(addprefix $(BUILD)/bench/,peers/bare server/lagging peers/sink): %: %.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
-$(BUILD)/bench/mqtt_load: $(BUILD)/bench/mqtt_load.o $(call lib_of,load base)
+$(BUILD)/bench/load/mqtt_load: $(BUILD)/bench/load/mqtt_load.o $(call lib_of,load base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
-DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/driver*.c)) $(BUILD)/libload.a
-$(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
+DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/load/driver*.c)) $(BUILD)/libload.a
+$(BUILD)/bench/load/generator: $(BUILD)/bench/load/generator.o $(DRIVERS)
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
-$(BUILD)/bench/tests: $(DRIVERS)
-$(BUILD)/bench/append: $(BUILD)/bench/append.o $(BUILD)/libload.a
+$(BUILD)/bench/load/tests: $(DRIVERS)
+$(BUILD)/bench/peers/append: $(BUILD)/bench/peers/append.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
-$(BUILD)/bench/workers: $(BUILD)/bench/workers.o $(BUILD)/libload.a
+$(BUILD)/bench/peers/workers: $(BUILD)/bench/peers/workers.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -pthread -o $@ $^ -lm
-$(BUILD)/bench/match: $(BUILD)/bench/match.o $(BUILD)/libload.a $(call lib_of,core base)
+$(BUILD)/bench/peers/match: $(BUILD)/bench/peers/match.o $(BUILD)/libload.a $(call lib_of,core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
-$(BUILD)/bench/history: $(BUILD)/bench/history.o $(call lib_of,store core base)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-$(BUILD)/bench/retain: $(BUILD)/bench/retain.o $(call lib_of,store core base)
+$(BUILD)/bench/store/history: $(BUILD)/bench/store/history.o $(call lib_of,store core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 
-bench: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator history lagging retain)
-	bench/run --build $(BUILD) $(BENCH)
+$(BUILD)/bench/store/retain: $(BUILD)/bench/store/retain.o $(call lib_of,store core base)
+	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
+
+bench: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,load/generator store/history server/lagging store/retain)
+	bench/server/run --build $(BUILD) $(BENCH)
 
 #   make bench-peers           beside other brokers; ROUNDS and SECONDS from the environment
-bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator mqtt_load append bare sink history match workers)
-	bench/peers --build $(BUILD) $(BENCH)
+bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,load/generator load/mqtt_load peers/append peers/bare peers/sink store/history peers/match peers/workers)
+	bench/peers/run --build $(BUILD) $(BENCH)
 
 #   make bench-tail            what the slowest deliveries wait for; needs perf and root
-bench-tail: $(BUILD)/hearsay $(BUILD)/bench/generator
-	bench/tail --build $(BUILD) $(BENCH)
+bench-tail: $(BUILD)/hearsay $(BUILD)/bench/load/generator
+	bench/server/tail --build $(BUILD) $(BENCH)
 .PHONY: bench-tail
 
 #   make bench-access          what TLS, logins and rules cost
 bench-access: $(BUILD)/hearsay
-	bench/access --build $(BUILD) $(BENCH)
+	bench/security/access --build $(BUILD) $(BENCH)
 
 #   make bench-sessions        MQTT clients that return at once, and what sessions cost between brokers
 bench-sessions: $(BUILD)/hearsay
-	bench/sessions --build $(BUILD) $(BENCH)
+	bench/mqtt/sessions --build $(BUILD) $(BENCH)
 
-#   make bench-house           what the devices of a house cost a small disk; bench/house lists the questions
-bench-house: $(BUILD)/hearsay $(BUILD)/bench/mqtt_load
-	bench/house --build $(BUILD) $(BENCH)
+#   make bench-house           what the devices of a house cost a small disk; bench/store/house lists the questions
+bench-house: $(BUILD)/hearsay $(BUILD)/bench/load/mqtt_load
+	bench/store/house --build $(BUILD) $(BENCH)
 .PHONY: bench-house
 
 #   make bench-bridge          the rate of a bridge, the memory of its backlog, and a hub with 1,000
-bench-bridge: $(BUILD)/hearsay $(BUILD)/bench/generator
-	bench/bridge --build $(BUILD) $(BENCH)
+bench-bridge: $(BUILD)/hearsay $(BUILD)/bench/load/generator
+	bench/bridge/run --build $(BUILD) $(BENCH)
 .PHONY: bench-bridge
 
 #   make bench-delete          deleting one of 200 topics from 10 million messages
 bench-delete: $(BUILD)/hearsay
-	bench/delete --build $(BUILD)
+	bench/store/delete --build $(BUILD)
 
 #   make bench-history         the last messages, ranges and series among 10 million messages
-bench-history: $(BUILD)/hearsay $(BUILD)/bench/history
-	bench/ranges --build $(BUILD)
+bench-history: $(BUILD)/hearsay $(BUILD)/bench/store/history
+	bench/history/ranges --build $(BUILD)
 .PHONY: bench-history
 
-#   make bench-readings BENCH='years floods'   the statistics; bench/readings --help lists the parts
-bench-readings: $(BUILD)/hearsay $(BUILD)/bench/replay
-	bench/readings --build $(BUILD) $(BENCH)
-$(BUILD)/bench/replay: $(BUILD)/bench/replay.o $(call lib_of,server store io codec core base)
+#   make bench-readings BENCH='years floods'   the statistics; bench/history/readings --help lists the parts
+bench-readings: $(BUILD)/hearsay $(BUILD)/bench/history/replay
+	bench/history/readings --build $(BUILD) $(BENCH)
+$(BUILD)/bench/history/replay: $(BUILD)/bench/history/replay.o $(call lib_of,server store io codec core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 .PHONY: bench-readings
 
 #   make bench-alarms          the rate, delay and memory of alarms and republishing, and the syncs of hooks
-bench-alarms: $(BUILD)/hearsay $(BUILD)/bench/generator
-	bench/alarms --build $(BUILD) $(BENCH)
+bench-alarms: $(BUILD)/hearsay $(BUILD)/bench/load/generator
+	bench/automation/alarms --build $(BUILD) $(BENCH)
 .PHONY: bench-alarms
 
 #   make bench-hooks           the requests a second of a hook, and the memory of its backlog
 bench-hooks: $(BUILD)/hearsay
-	bench/hooks --build $(BUILD) $(BENCH)
+	bench/automation/hooks --build $(BUILD) $(BENCH)
 .PHONY: bench-hooks
 
 #   make bench-groups          the memory that a long backlog and a stuck message take
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
-	bench/groups --build $(BUILD)
+	bench/groups/run --build $(BUILD)
 
 #   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)
-$(BUILD)/bench/jetstream_load: $(BUILD)/bench/jetstream_load.o $(call lib_of,server io core base)
+$(BUILD)/bench/jetstream/jetstream_load: $(BUILD)/bench/jetstream/jetstream_load.o $(call lib_of,server io core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
-bench-jetstream: $(BUILD)/hearsay $(BUILD)/bench/jetstream_load
-	bench/jetstream --build $(BUILD) $(BENCH)
-	bench/jetstream-sessions --build $(BUILD)
+bench-jetstream: $(BUILD)/hearsay $(BUILD)/bench/jetstream/jetstream_load
+	bench/jetstream/run --build $(BUILD) $(BENCH)
+	bench/jetstream/sessions --build $(BUILD)
 .PHONY: bench-jetstream
 
 soak-load: $(BUILD)/hearsay
-	bench/soak --build $(BUILD) $(SOAK)
+	bench/server/soak --build $(BUILD) $(SOAK)
 soak:
 	tools/soak --build $(BUILD) --time $(SOAK_T) $(PARTS)
 .PHONY: soak bench-peers bench-access bench-sessions bench-groups bench-delete soak-load
 
-#   make bench-check           instructions of fixed work beside bench/counts.tsv; 5 % more fails
-#   make bench-check-record    takes those of now as the ones to come; commit bench/counts.tsv
-$(BUILD)/bench/paths: $(BUILD)/bench/paths.o $(call lib_of,server store io codec llhttp core base)
+#   make bench-check           instructions of fixed work beside bench/instructions/counts.tsv; 5 % more fails
+#   make bench-check-record    takes those of now as the ones to come; commit bench/instructions/counts.tsv
+$(BUILD)/bench/instructions/paths: $(BUILD)/bench/instructions/paths.o $(call lib_of,server store io codec llhttp core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
-bench-check bench-check-record: $(BUILD)/bench/paths
-	CC="$(CC)" bench/check --build $(BUILD) $(if $(filter %-record,$@),--record)
+bench-check bench-check-record: $(BUILD)/bench/instructions/paths
+	CC="$(CC)" bench/instructions/check --build $(BUILD) $(if $(filter %-record,$@),--record)
 .PHONY: bench-check bench-check-record
 #: make bench               measures this broker (docs/reference/BENCH.md)
 #: make bench-peers         measures it beside other brokers
@@ -124,6 +124,6 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-groups        the memory that work groups take
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own
-#: make bench-check         instructions of the hot paths against bench/counts.tsv
+#: make bench-check         instructions of the hot paths against bench/instructions/counts.tsv
 #: make soak T=8h           everything for a long time, with new random seeds
 #: make soak-load           half an hour of load, in which nothing may grow

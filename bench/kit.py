@@ -1,4 +1,4 @@
-"""What bench/run and bench/peers share: figures, the machine, ids."""
+"""What the benchmarks share: figures, the machine, ids."""
 
 import array
 import ctypes

@@ -10,7 +10,7 @@ HOST_ARCH   := $(shell $(CC) -print-multiarch 2>/dev/null)
 ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) -Werror -fsyntax-only -DHAS_LIBNATS=$(NATS) \
                $(LLHTTP_CFLAGS) -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
 ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
-               $(wildcard bench/*.c examples/*.c tests/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
+               $(wildcard bench/*/*.c examples/*.c tests/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
 ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)
 
 $(ARM)/src/store/store_schema.ok $(addprefix $(ARM)/src/history/store/,file.ok bundle.ok): $(SCHEMA)

@@ -1,4 +1,4 @@
-"""The parts of bench/readings that read a whole file: for one query, and for an empty peer."""
+"""The parts of bench/history/readings that read a whole file: for one query, and for an empty peer."""
 
 import argparse
 import contextlib
@@ -18,7 +18,7 @@ from readings_kit import DAY_MS, READINGS, START_MS, finish_work, open_broker, p
 from readings_rivals import copy_rows, count_values, replay
 
 YEAR_DAYS, TOPIC_COUNT, FIELD_COUNT = 365, 144, 10
-# With longer limits than those of bench/replay, the full broker would fetch everything back from the empty one.
+# With longer limits than those of bench/history/replay, the full broker would fetch everything back from the empty one.
 REPLAY_LIMITS = ["--statistics", "3650d", "--readings", "3650d"]
 
 

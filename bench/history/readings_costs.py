@@ -1,4 +1,4 @@
-"""The parts of bench/readings that compare Hearsay with an earlier release, or with itself under a larger load."""
+"""The parts of bench/history/readings that compare Hearsay with an earlier release, or with itself under a larger load."""
 
 import argparse
 import itertools

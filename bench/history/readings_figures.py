@@ -1,4 +1,4 @@
-"""The parts of bench/readings for the figures that respect time: their speed, and their error on real traces."""
+"""The parts of bench/history/readings for the figures that respect time: their speed, and their error on real traces."""
 
 import argparse
 import contextlib

@@ -1,4 +1,4 @@
-"""The messages, brokers and stopwatches of bench/readings.  The caller puts tests on the path."""
+"""The messages, brokers and stopwatches of bench/history/readings.  The caller puts tests/ on the path."""
 
 import contextlib
 import datetime

@@ -1,4 +1,4 @@
-"""The parts of bench/readings that load a dashboard of 20 panels, one panel after another.
+"""The parts of bench/history/readings that load a dashboard of 20 panels, one panel after another.
 
 The panels expect the topics of Tasmota, Shelly, Zigbee2MQTT, ESPHome and Victron."""
 

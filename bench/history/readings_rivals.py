@@ -1,4 +1,4 @@
-"""The parts of bench/readings that give the same values to Hearsay, InfluxDB and VictoriaMetrics."""
+"""The parts of bench/history/readings that give the same values to Hearsay, InfluxDB and VictoriaMetrics."""
 
 import argparse
 import contextlib
@@ -34,7 +34,7 @@ BLOCK_TABLES = ["blocks", "ids", "sizes", "untidy"]
 def replay(folder: Path, build: str, messages: Iterable[Message]) -> None:
     """Writes data/statistics.db, and the file `lines` with the same values."""
     (folder / "data").mkdir(parents=True)
-    command = [f"{build}/bench/replay", f"{folder}/data/statistics.db"]
+    command = [f"{build}/bench/history/replay", f"{folder}/data/statistics.db"]
     with open(folder / "lines", "w") as out, subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=out, text=True
     ) as process:

@@ -1,4 +1,4 @@
-"""The part of bench/readings that writes the same batches of line protocol to Hearsay and to InfluxDB."""
+"""The part of bench/history/readings that writes the same batches of line protocol to Hearsay and to InfluxDB."""
 
 import argparse
 import os

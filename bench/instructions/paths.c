@@ -1,11 +1,11 @@
-/* paths.c - fixed workloads over the hot paths, for counting instructions (bench/check).
+/* paths.c - fixed workloads over the hot paths; the script `check` counts their instructions.
  *
  *   paths NAME [wasteful]      prints how many messages the workload is about
  *   paths                      the names
  *
  * Only what runs inside measured() counts: the rest makes the inputs and carries the store's
  * answers back.  Inputs are always the same, so the counts are, but for a handful.  A wasteful
- * one decodes each JSON object twice: bench/check has to notice that. */
+ * one decodes each JSON object twice: bench/instructions/check has to notice that. */
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* jetstream_load - the same load on a broker and on the NATS server below it; bench/jetstream.
+/* jetstream_load - the same load on a broker and on the NATS server below it; bench/jetstream/run.
  *
  * usage: jetstream_load rate nats|nats-plain|hearsay PORT CLUSTER STREAMS WINDOW MS
  *        jetstream_load delay NATS_PORT BROKER_PORT CLUSTER STREAMS COUNT
@@ -232,7 +232,7 @@ main(int argc, char **argv)
 {
     bool is_rate = argc == 8 && strcmp(argv[1], "rate") == 0;
     if (!is_rate && (argc != 7 || strcmp(argv[1], "delay") != 0))
-        die("bench/jetstream starts this program; its head has the usage", STR(""));
+        die("bench/jetstream/run starts this program; its head has the usage", STR(""));
     memset(body, 'x', BODY_BYTES);
     cluster = argv[4];
     streams = number_of(argv[5]);

@@ -1,5 +1,5 @@
 /* driver_nchan.c - nchan, where it is not as Hearsay: the paths of nginx's configuration. */
-#include "bench/drivers.h"
+#include "bench/load/drivers.h"
 
 void
 nchan_message(const struct conn *c, struct message *m)

@@ -1,5 +1,5 @@
 /* driver_redis.c - PUBLISH and SUBSCRIBE, XADD and XREAD.  redis.io, "RESP protocol spec". */
-#include "bench/drivers.h"
+#include "bench/load/drivers.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "bench/drivers.h"
+#include "bench/load/drivers.h"
 
 const struct driver publish_drivers[] = {
     {"http", post_hello, NULL, NULL, post_message, NULL, true, post_take},

@@ -10,7 +10,7 @@
  * is.  ids gets the acknowledged ids of Hearsay, two 64-bit numbers each.  times gets two for each
  * delivery: when it was due and when it came, in ns of CLOCK_MONOTONIC.  hold=1 subscribes, says
  * "ready" and waits for the end of its input. */
-#include "bench/drivers.h"
+#include "bench/load/drivers.h"
 #include "load/run.h"
 
 #include <stdio.h>

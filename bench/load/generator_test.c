@@ -1,6 +1,6 @@
 /* If these fail, figures of docs/reference/BENCH.md are wrong: percentiles that are not, or answers
  * that are counted twice, or not at all, where a read cuts them. */
-#include "bench/drivers.h"
+#include "bench/load/drivers.h"
 #include "tests/unit.h"
 
 #include <stdio.h>

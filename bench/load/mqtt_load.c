@@ -604,7 +604,7 @@ main(int argc, char **argv)
     for (int i = 2; is_valid && i < argc; i++)
         is_valid = parse_option(argv[i]);
     if (!is_valid || (options.json && (options.is_fanout || options.is_reqrep))) {
-        fprintf(stderr, "usage: mqtt_load PORT[,PORT...] [NAME=VALUE...]; see bench/mqtt_load.c\n");
+        fprintf(stderr, "usage: mqtt_load PORT[,PORT...] [NAME=VALUE...]; see mqtt_load.c\n");
         return 2;
     }
     while (argv[1] && options.port_count < PORTS_MAX)

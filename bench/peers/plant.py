@@ -1,4 +1,4 @@
-"""The brokers of the row `plant` of bench/peers, with TLS, and with a login and a rule for each device.
+"""The brokers of the row `plant` of bench/peers/run, with TLS, and with a login and a rule for each device.
 
 Mosquitto only forwards the messages. Hearsay also stores them, keeps all their readings, and has ten alarms, each of
 which watches one field of all devices. The names of clients, topics and fields are those of mqtt_load.c.

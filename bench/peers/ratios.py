@@ -1,4 +1,4 @@
-"""The question `ratios` of bench/peers: the loads that users have, each beside its yardstick.
+"""The question `ratios` of bench/peers/run: the loads that users have, each beside its yardstick.
 
 A yardstick is the best of some other brokers, or what the machine allows without a broker. Each round measures all
 contenders of a row one after another, in a turning order, and each with a new broker. A round in which a message is
@@ -46,7 +46,7 @@ def measure_sync_us():
 
 
 class Loads:
-    """Makes the rows. `generate` is durable_load() of bench/peers."""
+    """Makes the rows. `generate` is durable_load() of bench/peers/run."""
 
     def __init__(self, build, seconds, generate, program=BIN):
         self.build, self.seconds, self.generate, self.program = build, seconds, generate, program
@@ -55,14 +55,14 @@ class Loads:
         return Hearsay(live=live, program=self.program)
 
     def run_program(self, name, *words):
-        done = subprocess.run([f"{self.build}/bench/{name}", *map(str, words)], capture_output=True, text=True, timeout=900)
+        done = subprocess.run([f"{self.build}/bench/peers/{name}", *map(str, words)], capture_output=True, text=True, timeout=900)
         if done.returncode != 0:
             raise Fault(done.stderr.strip())
         return json.loads(done.stdout)
 
     def run_mqtt_load(self, server, options):
         """Returns the load program's figures, the seconds until the server has caught up, and its processor seconds."""
-        command = [f"{self.build}/bench/mqtt_load", ",".join(map(str, server.ports)), f"seconds={self.seconds}", "hold=1", *options.split()]
+        command = [f"{self.build}/bench/load/mqtt_load", ",".join(map(str, server.ports)), f"seconds={self.seconds}", "hold=1", *options.split()]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as load:
             def read_line():
                 if not (line := load.stdout.readline()):

@@ -1,4 +1,4 @@
-"""The servers that bench/peers compares: how each is found, configured, started and stopped.
+"""The servers that bench/peers/run compares: how each is found, configured, started and stopped.
 
 run() of each is a context, in which the server listens on loopback and has a new temporary folder. Limits of queues are
 raised, so that no broker has a reason to drop messages.
@@ -83,7 +83,7 @@ class Peer(Server):
 
             def has_started():
                 if any(process.poll() is not None for process in processes):
-                    sys.exit(f"bench/peers: {self.binary()} has ended at its start:\n{self.log.read_text()}")
+                    sys.exit(f"bench/peers/run: {self.binary()} has ended at its start:\n{self.log.read_text()}")
                 return all(map(self.is_ready, self.ports))
             wait_for(has_started, 60, f"{self.name} to start")
             yield self
@@ -141,7 +141,7 @@ class Hearsay(Server):
 
 
 class Bare:
-    """A server that does the least possible: bench/bare.c."""
+    """A server that does the least possible: bench/peers/bare.c."""
 
     name = "bare server"
 
@@ -152,7 +152,7 @@ class Bare:
     def run(self):
         self.port = free_ports(1)[0]
         with new_folder() as f:
-            command = [os.path.join(os.path.dirname(BIN), "bench", "bare"), str(self.port), *([f"{f}/log"] if self.syncs else [])]
+            command = [os.path.join(os.path.dirname(BIN), "bench/peers/bare"), str(self.port), *([f"{f}/log"] if self.syncs else [])]
             with subprocess.Popen(command, stdin=subprocess.PIPE) as process:
                 self.pid = process.pid
                 wait_for(lambda: is_listening(self.port), 10, "the bare server")
@@ -241,10 +241,10 @@ def install(questions):
         return
     command = ["apt-get", "install", "-y", "--no-install-recommends", *missing]
     if os.geteuid() != 0:
-        sys.exit("bench/peers: missing packages; as root: " + " ".join(command))
+        sys.exit("bench/peers/run: missing packages; as root: " + " ".join(command))
     env = dict(os.environ, DEBIAN_FRONTEND="noninteractive")
     if subprocess.run(command, env=env, stdout=sys.stderr).returncode != 0:
-        sys.exit("bench/peers: that failed; try: apt-get update; " + " ".join(command))
+        sys.exit("bench/peers/run: that failed; try: apt-get update; " + " ".join(command))
     services = [s for s in ("nats-server", "redis-server", "mosquitto", "nginx") if s in missing]
     if services and os.path.isdir("/run/systemd/system"):
         # Installed for a measurement: not to run as services from now on.

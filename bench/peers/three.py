@@ -1,11 +1,11 @@
 #!/usr/bin/python3
-"""bench/three.py - what bench/peers asks of three brokers on one machine.
+"""bench/peers/three.py - what bench/peers/run asks of three brokers on one machine.
 
 Catch-up and bytes are measured on loopback.  For what follows a cut each broker stands in a
 network namespace of its own, on a bridge (tests/chaos/world.py): nftables drop whatever goes
 between the first broker and the two others, as a broken line does, so that nobody is told.
 
-usage: bench/three.py [--build DIR] heal SECONDS ROUNDS     a JSON object for each round
+usage: bench/peers/three.py [--build DIR] heal SECONDS ROUNDS     a JSON object for each round
 """
 
 import argparse
@@ -18,8 +18,8 @@ import tempfile
 import threading
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-for folder in ("tests/chaos", "tests"):
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+for folder in ("bench", "tests/chaos", "tests"):
     sys.path.insert(0, os.path.join(ROOT, folder))
 sys.dont_write_bytecode = True
 from support import cluster as harness  # noqa: E402
@@ -265,7 +265,7 @@ def ask_bytes(results, store):
 
 
 def ask(results, load, build, rounds):
-    """`load` is that of bench/peers."""
+    """`load` is that of bench/peers/run."""
     def store(broker, count, **options):
         peer = argparse.Namespace(name="Hearsay", ip=broker.ip, port=broker.port)
         load(peer, "json", "-", count=count, warm=0, seconds=600, **options)

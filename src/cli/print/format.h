@@ -17,7 +17,7 @@
  *   %%      a percent sign
  *   \n \t \r \0 \e \a \v \\   as in C; \e is the escape character
  *
- * tests/e2e/manual/test_manual.py reads this table, and checks that the manual names each letter. */
+ * test_manual.py reads this table, and checks that the manual names each letter. */
 #ifndef CLI_PRINT_FORMAT_H
 #define CLI_PRINT_FORMAT_H
 

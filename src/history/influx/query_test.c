@@ -1,4 +1,4 @@
-/* Queries over the messages of tests/influx_kit.h.  tests/e2e/history/test_influxql_alike.py compares
+/* Queries over the messages of tests/influx_kit.h.  test_influxql_alike.py compares
  * thousands of others with InfluxDB. */
 #include "tests/influx_kit.h"
 #include "tests/long_test.h"

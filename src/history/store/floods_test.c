@@ -1,5 +1,5 @@
 /* One topic floods the statistics.  Memory and work stay bounded, and the other topics keep their
- * readings.  bench/readings measures the same floods at a broker. */
+ * readings.  bench/history/readings measures the same floods at a broker. */
 #include "tests/readings_kit.h"
 
 #define YESTERDAY_MS (START_MS - DAY_MS)

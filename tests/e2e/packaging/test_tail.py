@@ -1,4 +1,4 @@
-"""bench/causes.py: the time of a delivery counts for what the trace shows.  Broken if `make bench-tail` blames the wrong cause."""
+"""bench/server/causes.py: the time of a delivery counts for what the trace shows.  Broken if `make bench-tail` blames the wrong cause."""
 
 import os
 import sys
@@ -7,11 +7,11 @@ import pytest
 
 from support.cluster import ROOT
 
-sys.path.append(os.path.join(ROOT, "bench"))
+sys.path.append(os.path.join(ROOT, "bench/server"))
 import causes  # noqa: E402
 from causes import CHECKPOINT, COPIER, GROWTH, HOST, MEMORY, OTHERS, SHARING, SYNC, WAKING, WORK  # noqa: E402
 
-pytestmark = pytest.mark.skipif(not causes.CALL_NAMES, reason="bench/tail does not know the system calls of this processor")
+pytestmark = pytest.mark.skipif(not causes.CALL_NAMES, reason="bench/server/tail does not know the system calls of this processor")
 
 THREADS = {"store": 11, "loop": 12, "load": 13, "copier": 14, "syncer": 15}
 IDS = THREADS | {"idle": 0, "make": 99}
