@@ -123,6 +123,9 @@ enum statement {
     SQL_RANGE_DROP,
     SQL_COPIES,
     SQL_AUTO_VACUUM,
+    SQL_NOTE_PUT,
+    SQL_NOTE_DROP,
+    SQL_NOTES_DROP,
     SQL_COUNT
 };
 

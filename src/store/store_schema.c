@@ -241,7 +241,7 @@ write_text_or_blob(struct str bytes, struct str is_text, struct buf *out)
         if (*at == ' ' && (at[-1] == ' ' || at[-1] == '\n'))
             continue;
         if (*at != '?')
-            buf_sayf(out, "%c", *at);
+            CHECK(buf_add(out, (struct str){(const uint8_t *)at, 1}) == ERR_OK);
         else if (*++at == '1')
             buf_sayf(out, "%.*s", STR_ARG(bytes));
         else

@@ -139,6 +139,9 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_RANGE_DROP]      = "DELETE" SMALL_ROWS,
     [SQL_COPIES]          = COPIES("kept", "NULL") " UNION ALL " COPIES("standing", "lsn"),
     [SQL_AUTO_VACUUM]     = "PRAGMA auto_vacuum",
+    [SQL_NOTE_PUT]        = "INSERT OR REPLACE INTO notes(key, body, hash) VALUES (?1, ?2, ?3)",
+    [SQL_NOTE_DROP]       = "DELETE FROM notes WHERE key = ?1",
+    [SQL_NOTES_DROP]      = "DELETE FROM notes WHERE key >= ?1 AND key < ?2",
 };
 
 /* Of a COMMIT that fails sqlite3_system_errno() says what an older failure was, or nothing; so

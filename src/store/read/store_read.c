@@ -119,6 +119,9 @@ store_reader_close(struct store_reader *r)
     for (int i = 0; i < READING_COUNT; i++)
         sqlite3_finalize(r->sql[i]);
     sqlite3_finalize(r->below);
+    sqlite3_finalize(r->record_rows);
+    sqlite3_finalize(r->record_seen);
+    sqlite3_finalize(r->record_runs);
     sqlite3_close(r->db);
     buf_fini(&r->deps);
     buf_fini(&r->bytes);

@@ -138,7 +138,8 @@ struct store_reader {
     atomic_bool         has_ended; /* store_reader_end() */
 
     sqlite3_stmt *sql[READING_COUNT];
-    sqlite3_stmt *below;       /* RECORD_TABLE_BY_PREFIX, once it was needed */
+    /* The queries of store_records_read.c are prepared at their first use. */
+    sqlite3_stmt *below, *record_rows, *record_seen, *record_runs;
     struct buf    deps, bytes; /* of the last batch_row; of a batch in the making */
 
     uint32_t            work;        /* of one call, as is all that follows but for verdicts */

@@ -35,6 +35,12 @@ struct cursor {
     enum err err;
 };
 
+static enum err
+prepare_once(struct store_reader *r, const char *text, sqlite3_stmt **q)
+{
+    return *q ? ERR_OK : sql_prepare(r->db, text, q);
+}
+
 static bool
 next_row(void *ctx, struct record *r)
 {
@@ -56,11 +62,10 @@ by_stream(const void *a, const void *b)
 }
 
 static enum err
-read_seen(struct store_reader *r, struct record_set *set, struct arena *arena)
+read_seen(struct store_reader *r, struct record_set *set, struct mark mark[RECORD_MARKS_MAX])
 {
-    struct mark  *mark = arena_take(arena, RECORD_MARKS_MAX * sizeof *mark);
-    sqlite3_stmt *q    = NULL;
-    enum err      e    = sql_prepare(r->db, seen, &q);
+    enum err      e = prepare_once(r, seen, &r->record_seen);
+    sqlite3_stmt *q = r->record_seen;
     if (e != ERR_OK)
         return e;
     sql_bind_u64(q, 1, RECORD_MARKS_MAX);
@@ -68,7 +73,6 @@ read_seen(struct store_reader *r, struct record_set *set, struct arena *arena)
         mark[set->seens] = (struct mark){sql_u64(q, 0), sql_u64(q, 1)};
         set->seens += mark[set->seens].seq > 0;
     }
-    sqlite3_finalize(q);
     qsort(mark, set->seens, sizeof *mark, by_stream);
     set->seen = mark;
     return e;
@@ -78,14 +82,13 @@ static enum err
 read_runs(struct store_reader *r, struct record_set *set, struct arena *arena)
 {
     struct missed *run = arena_take(arena, RECORD_RUNS_MAX * sizeof *run);
-    sqlite3_stmt  *q   = NULL;
-    enum err       e   = sql_prepare(r->db, runs, &q);
+    enum err       e   = prepare_once(r, runs, &r->record_runs);
+    sqlite3_stmt  *q   = r->record_runs;
     if (e != ERR_OK)
         return e;
     sql_bind_u64(q, 1, RECORD_RUNS_MAX);
     while (sql_next(r->db, q, &e))
         run[set->runs++] = (struct missed){sql_u64(q, 0), sql_u64(q, 1), sql_u64(q, 2)};
-    sqlite3_finalize(q);
     set->run = run;
     return e;
 }
@@ -93,16 +96,19 @@ read_runs(struct store_reader *r, struct record_set *set, struct arena *arena)
 static enum err
 build_answer(struct cursor *c, const struct record_set *ask, struct record_set **out)
 {
+    /* Most answers have few marks, and the arena would clear half a megabyte for them. */
+    struct mark *marks = mem_resize(NULL, RECORD_MARKS_MAX * sizeof *marks);
     struct arena arena;
     arena_init(&arena);
     struct record_set set        = record_set_answer(ask, next_row, c, &arena);
     bool              needs_seen = set.spans > 0 || ask->after.n == 0;
     if (c->err == ERR_OK && needs_seen)
-        c->err = read_seen(c->r, &set, &arena);
+        c->err = read_seen(c->r, &set, marks);
     if (c->err == ERR_OK && needs_seen)
         c->err = read_runs(c->r, &set, &arena);
     *out = record_set_copy(&set);
     arena_fini(&arena);
+    mem_free(marks);
     return c->err;
 }
 
@@ -110,16 +116,16 @@ enum err
 records_read(struct store_reader *r, const struct read *read, struct record_set **out)
 {
     const struct record_set *about = read->want_ctx;
-    struct cursor            c     = {.r = r, .is_strict = read->start == READ_RECORDS};
-    enum err                 e     = sql_prepare(r->db, rows, &c.q);
+    enum err                 e     = prepare_once(r, rows, &r->record_rows);
     if (e != ERR_OK)
         return e;
+    struct cursor c = {.r = r, .q = r->record_rows, .is_strict = read->start == READ_RECORDS};
     sql_bind_text(c.q, 1, about->after);
     if (read->start == READ_SUMS)
         *out = record_set_ask(about->after, next_row, &c);
     else
         c.err = build_answer(&c, about, out);
-    sqlite3_finalize(c.q);
+    sqlite3_reset(c.q);
     return c.err;
 }
 
@@ -140,7 +146,7 @@ struct row_list {
 static enum err
 add_below(struct store_reader *r, struct str prefix, struct row_list *all)
 {
-    enum err      e = r->below ? ERR_OK : sql_prepare(r->db, RECORD_TABLE_BY_PREFIX, &r->below);
+    enum err      e = prepare_once(r, RECORD_TABLE_BY_PREFIX, &r->below);
     sqlite3_stmt *q = r->below;
     if (e != ERR_OK)
         return e;

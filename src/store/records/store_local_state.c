@@ -4,10 +4,10 @@
 
 #include "base/trace.h"
 
-static const char *const text_of[LOCAL_STATE_KIND_COUNT] = {
-    [LOCAL_STATE_PUT]      = "INSERT OR REPLACE INTO notes(key, body, hash) VALUES (?1, ?2, ?3)",
-    [LOCAL_STATE_DROP]     = "DELETE FROM notes WHERE key = ?1",
-    [LOCAL_STATE_DROP_ALL] = "DELETE FROM notes WHERE key >= ?1 AND key < ?2",
+static const uint8_t statement_of[LOCAL_STATE_KIND_COUNT] = {
+    [LOCAL_STATE_PUT]      = SQL_NOTE_PUT,
+    [LOCAL_STATE_DROP]     = SQL_NOTE_DROP,
+    [LOCAL_STATE_DROP_ALL] = SQL_NOTES_DROP,
 };
 
 uint64_t
@@ -36,18 +36,11 @@ write_entry(struct store *s, sqlite3_stmt *q, const struct local_state *n)
 enum err
 local_state_write(struct store *s, const struct local_state_list *list)
 {
-    sqlite3_stmt      *q[LOCAL_STATE_KIND_COUNT] = {0};
-    struct str         rest                      = {list->at, list->bytes};
+    struct str         rest = {list->at, list->bytes};
     struct local_state n;
     enum err           e = ERR_OK;
-    while (e == ERR_OK && local_state_next(&rest, &n)) {
-        if (!q[n.kind])
-            e = sql_prepare(s->db, text_of[n.kind], &q[n.kind]);
-        if (e == ERR_OK)
-            e = write_entry(s, q[n.kind], &n);
-    }
-    for (int i = 0; i < LOCAL_STATE_KIND_COUNT; i++)
-        sqlite3_finalize(q[i]);
+    while (e == ERR_OK && local_state_next(&rest, &n))
+        e = write_entry(s, s->sql[statement_of[n.kind]], &n);
     return e;
 }
 
