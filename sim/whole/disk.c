@@ -131,6 +131,12 @@ disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms)
         incident_begin(INCIDENT_SLOW_DISK, broker, broker, before_ms + after_ms);
 }
 
+static struct str
+get_contents(const struct fs_file *f)
+{
+    return f ? buf_str(&f->bytes) : STR("");
+}
+
 /* Frees the contents of the previous copy, since a run may make hundreds. */
 static void
 replace_copy(struct fs_file **copy, const char *path, const struct fs_file *original)
@@ -140,20 +146,26 @@ replace_copy(struct fs_file **copy, const char *path, const struct fs_file *orig
         buf_fini(&(*copy)->bytes);
         buf_fini(&(*copy)->undo);
     }
-    fs_put(fs_current(), path, original ? buf_str(&original->bytes) : STR(""));
+    fs_put(fs_current(), path, get_contents(original));
     *copy = fs_find(fs_current(), path);
 }
 
+/* Opening costs more than most queries, so the last copy stays open while it is up to date. */
 static sqlite3 *
 open_copy(uint32_t broker, const char *name, const char *wal_name)
 {
     static struct fs_file *copy, *wal_copy;
+    static sqlite3        *db;
     const struct fs_file  *file = fs_find(os_machine(broker)->fs, name);
-    sqlite3               *db   = NULL;
+    const struct fs_file  *wal  = fs_find(os_machine(broker)->fs, wal_name);
     if (!file)
         return NULL;
+    if (db && str_eq(get_contents(wal), get_contents(wal_copy)) &&
+        str_eq(get_contents(file), get_contents(copy)))
+        return db;
+    CHECK(sqlite3_close(db) == SQLITE_OK);
     replace_copy(&copy, "/copy", file);
-    replace_copy(&wal_copy, "/copy-wal", fs_find(os_machine(broker)->fs, wal_name));
+    replace_copy(&wal_copy, "/copy-wal", wal);
     CHECK(sqlite3_open_v2("/copy", &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK);
     sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
@@ -184,7 +196,7 @@ static bool
 has_text(uint32_t broker, const char *name, const char *text)
 {
     const struct fs_file *file = fs_find(os_machine(broker)->fs, name);
-    return file && str_holds(buf_str(&file->bytes), str_of(text));
+    return file && file->bytes.n > 0 && memmem(file->bytes.p, file->bytes.n, text, strlen(text));
 }
 
 bool
@@ -239,7 +251,6 @@ disk_flip_bit_in(uint32_t broker, const char *topics)
         }
     }
     sqlite3_finalize(rows);
-    sqlite3_close(db);
 }
 
 void
@@ -280,7 +291,6 @@ rewrite_record(uint32_t broker, const char *text, const char *body, bool has_val
     const struct fs_file *copy = fs_find(fs_current(), sqlite3_db_filename(db, "main"));
     fs_put(m->fs, DATABASE, buf_str(&copy->bytes));
     fs_put(m->fs, DATABASE "-wal", STR(""));
-    sqlite3_close(db);
 }
 
 void

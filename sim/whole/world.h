@@ -223,7 +223,7 @@ bool disk_has_text(uint32_t broker, const char *text);
 /* Returns a number that changes whenever broker.db or its WAL does. */
 uint64_t disk_checksum(uint32_t broker);
 /* Opens a private copy of the broker's broker.db with its WAL, at any time.  Returns NULL if there
- * is none.  The caller closes it with sqlite3_close() before it opens the next one. */
+ * is none.  The connection is valid until the next call, and the caller does not close it. */
 struct sqlite3;
 struct sqlite3 *disk_open_database(uint32_t broker);
 /* These two do the same with statistics.db. */

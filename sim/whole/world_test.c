@@ -75,7 +75,6 @@ count_stored(uint32_t broker, const char *body)
     EXPECT(sqlite3_step(query) == SQLITE_ROW);
     int count = sqlite3_column_int(query, 0);
     sqlite3_finalize(query);
-    sqlite3_close(db);
     return count;
 }
 

@@ -73,17 +73,27 @@ parse_row(uint32_t broker, const struct str *columns)
                          .gone_at        = NEVER};
 }
 
-/* A damaged row has no message, but still prolongs the stay that has its id. */
+static bool
+prolong_stay(struct stay *s, const struct stay *row)
+{
+    if (s->broker != row->broker || s->gone_at != NEVER || !history_is_same_id(s->id, row->id))
+        return false;
+    s->seen_at = row->seen_at;
+    return true;
+}
+
+/* A damaged row has no message, or a wrong one, but still prolongs the stay that has its id. */
 static void
 note_stay(void *broker, const struct str *columns)
 {
     struct history *h   = cast.history;
     struct stay     row = parse_row(*(const uint32_t *)broker, columns);
-    for (struct stay *s = h->stays + h->stays_count; s-- != h->stays;)
-        if (history_is_same_id(s->id, row.id) && s->broker == row.broker && s->gone_at == NEVER) {
-            s->seen_at = row.seen_at;
+    for (struct stay *s = row.message ? row.message->stays : NULL; s; s = s->next)
+        if (prolong_stay(s, &row))
             return;
-        }
+    for (struct stay *s = h->stays + h->stays_count; s-- != h->stays;)
+        if (prolong_stay(s, &row))
+            return;
     if (row.message)
         history_add_stay(h, &row);
 }

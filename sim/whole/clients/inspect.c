@@ -67,7 +67,7 @@ inspect_await_cluster(struct caller *c, uint64_t limit_ms)
 }
 
 static bool
-query_and_close(sqlite3 *db, const char *sql, inspect_row *on_row, void *ctx)
+run_query(sqlite3 *db, const char *sql, inspect_row *on_row, void *ctx)
 {
     sqlite3_stmt *statement = NULL;
     int           result    = db ? sqlite3_prepare_v2(db, sql, -1, &statement, NULL) : SQLITE_ERROR;
@@ -82,20 +82,19 @@ query_and_close(sqlite3 *db, const char *sql, inspect_row *on_row, void *ctx)
         on_row(ctx, columns);
     }
     sqlite3_finalize(statement);
-    sqlite3_close(db);
     return result == SQLITE_DONE;
 }
 
 bool
 inspect_file(uint32_t broker, const char *sql, inspect_row *on_row, void *ctx)
 {
-    return query_and_close(disk_open_database(broker), sql, on_row, ctx);
+    return run_query(disk_open_database(broker), sql, on_row, ctx);
 }
 
 bool
 inspect_statistics(uint32_t broker, const char *sql, inspect_row *on_row, void *ctx)
 {
-    return query_and_close(disk_open_statistics(broker), sql, on_row, ctx);
+    return run_query(disk_open_statistics(broker), sql, on_row, ctx);
 }
 
 void

@@ -208,8 +208,12 @@ fs_write(struct fs *fs, struct fs_file *f, uint64_t offset, struct str bytes)
         return 0;
     fs->free_bytes -= growth;
     remember_old_bytes(f, (size_t)offset, end);
-    resize_file(f, f->bytes.n + growth);
-    memcpy(contents_of(f) + offset, bytes.p, bytes.n);
+    if (growth > 0) {
+        resize_file(f, (size_t)offset);
+        CHECK(buf_add(&f->bytes, bytes) == ERR_OK);
+    } else {
+        memcpy(contents_of(f) + offset, bytes.p, bytes.n);
+    }
     return 0;
 }
 

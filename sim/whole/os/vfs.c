@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "sim/whole/os/os.h"
+#include "sim/whole/os/sqlite_heap.h"
 
 #include <errno.h>
 #include <sqlite3.h>
@@ -334,6 +335,8 @@ vfs_register(void)
         .xSleep            = sleep_for,
         .xCurrentTimeInt64 = get_time,
     };
+    sqlite_heap_install();
+    sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* as store_open(), which comes too late for it */
     CHECK(sqlite3_vfs_register(&vfs, 1) == SQLITE_OK);
     /* Seeds SQLite's generator now, so that a look at a database changes no later draw. */
