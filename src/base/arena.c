@@ -68,3 +68,11 @@ arena_take(struct arena *a, size_t bytes)
     memset(p, 0, bytes);
     return p;
 }
+
+struct str
+arena_copy(struct arena *a, struct str s)
+{
+    uint8_t *copy = arena_take(a, s.n + 1), *at = copy;
+    str_copy(&at, s);
+    return (struct str){copy, s.n};
+}

@@ -15,5 +15,7 @@ void arena_fini(struct arena *a);
 void arena_reset(struct arena *a);
 /* Zeroed, aligned for any type; stays where it is until the reset. */
 void *arena_take(struct arena *a, size_t bytes);
+/* Returns a copy of `s`, which a zero byte follows.  Its pointer is never NULL. */
+struct str arena_copy(struct arena *a, struct str s);
 
 #endif

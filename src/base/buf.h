@@ -69,6 +69,13 @@ buf_add(struct buf *b, struct str s)
     return ERR_OK;
 }
 
+/* Appends to a buffer that has no limit. */
+static inline void
+buf_append(struct buf *b, struct str s)
+{
+    CHECK(buf_add(b, s) == ERR_OK);
+}
+
 /* Makes room for `bytes` in all, including the contents.  If the buffer has to grow, it gets
  * exactly that size. */
 void buf_reserve(struct buf *b, size_t bytes);

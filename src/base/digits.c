@@ -86,3 +86,12 @@ digits_read_hex64(const uint8_t *from, uint64_t *value)
     *value = number;
     return i == DIGITS_HEX64;
 }
+
+uint64_t
+digits_read_own_hex(struct str text)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < text.n; i++)
+        value = value << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
+    return value;
+}

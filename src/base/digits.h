@@ -2,9 +2,7 @@
 #ifndef BASE_DIGITS_H
 #define BASE_DIGITS_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "base/str.h"
 
 enum { DIGITS_U64_MAX = 20, DIGITS_HEX64 = 16 };
 
@@ -18,5 +16,8 @@ int digits_hex_value(uint8_t c);
 void digits_hex64(char *to, uint64_t value);
 /* Reads 16 hex digits.  Returns false if one of the 16 bytes is something else. */
 bool digits_read_hex64(const uint8_t *from, uint64_t *value);
+/* Reads hex digits that the broker has written itself.  Any other byte counts as f, and only the
+ * last 16 bytes count. */
+uint64_t digits_read_own_hex(struct str text);
 
 #endif

@@ -50,6 +50,14 @@ str_index(struct str s, uint8_t c)
 }
 
 struct str
+str_take_until(struct str *rest, uint8_t separator)
+{
+    struct str part = str_cut(*rest, 0, str_index(*rest, separator));
+    *rest           = str_cut(*rest, part.n + 1, rest->n);
+    return part;
+}
+
+struct str
 str_trim(struct str s)
 {
     while (s.n > 0 && (s.p[0] == ' ' || s.p[0] == '\t'))
@@ -69,6 +77,24 @@ str_next_item(struct str *list, struct str *item)
         if (item->n > 0)
             return true;
     }
+    return false;
+}
+
+bool
+str_lists(struct str list, struct str item)
+{
+    for (struct str one; str_next_item(&list, &one);)
+        if (str_eq(one, item))
+            return true;
+    return false;
+}
+
+bool
+str_lists_nocase(struct str list, struct str item)
+{
+    for (struct str one; str_next_item(&list, &one);)
+        if (str_eq_nocase(one, item))
+            return true;
     return false;
 }
 

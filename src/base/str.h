@@ -54,6 +54,19 @@ str_cut(struct str s, size_t from, size_t to)
     return (struct str){s.p + from, to - from};
 }
 
+static inline bool
+byte_is_digit(uint8_t c)
+{
+    return c >= '0' && c <= '9';
+}
+
+/* Returns true for the whitespace of JSON. */
+static inline bool
+byte_is_space(uint8_t c)
+{
+    return c == ' ' || c == '\n' || c == '\r' || c == '\t';
+}
+
 struct str str_of(const char *zero_terminated);
 /* By their bytes, as memcmp(): below 0, 0 or above 0. */
 int str_compare(struct str a, struct str b);
@@ -62,11 +75,17 @@ bool str_eq_nocase(struct str a, struct str b);
 bool str_holds(struct str s, struct str part);
 /* Index of the first `c`, or s.n. */
 size_t str_index(struct str s, uint8_t c);
+/* Returns the bytes before the first `separator`, or all bytes if there is none, and removes them
+ * and the separator from *rest. */
+struct str str_take_until(struct str *rest, uint8_t separator);
 /* Without blanks and tabs at both ends. */
 struct str str_trim(struct str s);
 /* Takes the next item off the front of a list with commas, trimmed; skips empty ones.  False: there
  * is none. */
 bool str_next_item(struct str *list, struct str *item);
+/* These two return true if `item` is in such a list. */
+bool str_lists(struct str list, struct str item);
+bool str_lists_nocase(struct str list, struct str item);
 /* Decimal digits only, no sign, no blank, no overflow; false otherwise. */
 bool str_to_u64(struct str s, uint64_t *value);
 

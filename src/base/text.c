@@ -113,12 +113,6 @@ struct unit {
 };
 
 static bool
-is_digit(uint8_t b)
-{
-    return b >= '0' && b <= '9';
-}
-
-static bool
 is_letter(uint8_t b)
 {
     return (b | 0x20) >= 'a' && (b | 0x20) <= 'z';
@@ -130,9 +124,7 @@ static bool
 is_named(struct str name, const char *names, bool any_case)
 {
     for (struct str rest = str_of(names); rest.n > 0;) {
-        size_t     end = str_index(rest, ' ');
-        struct str one = str_cut(rest, 0, end);
-        rest           = str_cut(rest, end + 1, rest.n);
+        struct str one = str_take_until(&rest, ' ');
         if (any_case || one.n > 2 ? str_eq_nocase(name, one) : str_eq(name, one))
             return true;
     }
@@ -148,12 +140,12 @@ take_quantity(struct str *s, const struct unit *table, unsigned count, bool any_
 {
     size_t   n = 0, from;
     uint64_t whole, part = 0, parts = 1;
-    while (n < s->n && is_digit(s->p[n]))
+    while (n < s->n && byte_is_digit(s->p[n]))
         n++;
     if (!str_to_u64(str_cut(*s, 0, n), &whole))
         return false;
-    if (n + 1 < s->n && s->p[n] == '.' && is_digit(s->p[n + 1]))
-        for (n++; n < s->n && is_digit(s->p[n]); n++, parts *= 10) {
+    if (n + 1 < s->n && s->p[n] == '.' && byte_is_digit(s->p[n + 1]))
+        for (n++; n < s->n && byte_is_digit(s->p[n]); n++, parts *= 10) {
             if (parts > 100000)
                 return false;
             part = part * 10 + s->p[n] - '0';
@@ -222,8 +214,8 @@ text_is_unit(struct str number, struct str word)
     uint8_t    both[40];
     uint64_t   unused;
     struct str one = {both, number.n + 1 + word.n};
-    if (one.n > sizeof both || number.n == 0 || word.n == 0 || !is_digit(number.p[number.n - 1]) ||
-        !is_letter(word.p[0]))
+    if (one.n > sizeof both || number.n == 0 || word.n == 0 ||
+        !byte_is_digit(number.p[number.n - 1]) || !is_letter(word.p[0]))
         return false;
     memcpy(both, number.p, number.n);
     both[number.n] = ' ';

@@ -138,12 +138,6 @@ is_later(const struct page *p)
     return p->gap_at > p->taken && json_items_next(&messages, &v);
 }
 
-static void
-add(struct buf *room, struct str text)
-{
-    CHECK(buf_add(room, text) == ERR_OK);
-}
-
 /* A string with the quotes around it. */
 static struct str
 quoted(struct str text)
@@ -157,18 +151,18 @@ gap_json(struct buf *room, const struct json_members *gap)
 {
     size_t     before = room->n;
     struct str comma  = STR("");
-    add(room, STR("{"));
+    buf_append(room, STR("{"));
     for (uint32_t i = 0; i < gap->count; i++) {
         const struct json_value *v = &gap->at[i].value;
         if (str_eq(gap->at[i].key, STR("at")))
             continue;
-        add(room, comma);
-        add(room, quoted(gap->at[i].key));
-        add(room, STR(":"));
-        add(room, v->kind == JSON_KIND_STRING ? quoted(v->raw) : v->raw);
+        buf_append(room, comma);
+        buf_append(room, quoted(gap->at[i].key));
+        buf_append(room, STR(":"));
+        buf_append(room, v->kind == JSON_KIND_STRING ? quoted(v->raw) : v->raw);
         comma = STR(",");
     }
-    add(room, STR("}"));
+    buf_append(room, STR("}"));
     return str_cut(buf_str(room), before, room->n);
 }
 

@@ -24,17 +24,11 @@ refuse_400(struct http_problem *problem, const char *detail)
 
 /* ---- the request line ---- */
 
-static bool
-is_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static enum err
 check_version(struct str version, struct http_problem *problem)
 {
-    if (version.n != 8 || !str_starts(version, STR("HTTP/")) || !is_digit(version.p[5]) ||
-        version.p[6] != '.' || !is_digit(version.p[7]))
+    if (version.n != 8 || !str_starts(version, STR("HTTP/")) || !byte_is_digit(version.p[5]) ||
+        version.p[6] != '.' || !byte_is_digit(version.p[7]))
         return refuse_400(problem, "the request line is not 'METHOD /target HTTP/1.1'");
     if (version.p[5] != '1' || version.p[7] > '1')
         return refuse(problem, 505, "version_unsupported",

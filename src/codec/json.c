@@ -24,12 +24,6 @@ struct sweep {
     const char       *why;
 };
 
-static bool
-is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\n' || c == '\r' || c == '\t';
-}
-
 /* Bad input at w->at: what follows is dropped to the next newline before a '{'. */
 static enum err
 refuse(struct sweep *w, const char *why)
@@ -79,7 +73,7 @@ sweep_object(struct sweep *w)
     while (w->at < w->in.n) {
         uint8_t  c = w->in.p[w->at];
         enum err e = ERR_OK;
-        if (is_blank(c)) {
+        if (byte_is_space(c)) {
             s->line = s->line || c == '\n';
             w->at++;
             continue;
@@ -148,7 +142,7 @@ sweep_blanks(struct sweep *w)
 {
     struct json_scan *s = w->scan;
     while (w->at < w->in.n &&
-           (is_mark(s, w->in.p[w->at]) || (s->last == 0 && is_blank(w->in.p[w->at]))))
+           (is_mark(s, w->in.p[w->at]) || (s->last == 0 && byte_is_space(w->in.p[w->at]))))
         w->at++;
     w->begin = w->at;
     if (w->at == w->in.n)

@@ -425,12 +425,8 @@ static bool
 read_token(const struct group_request *request, uint64_t *token)
 {
     struct str text = request->given[GROUP_LEASE_TOKEN];
-    for (size_t i = 0; i < text.n; i++) {
-        if (digits_hex_value(text.p[i]) < 0)
-            return false;
-        *token = *token << 4 | (uint64_t)digits_hex_value(text.p[i]);
-    }
-    return !is_given(request, GROUP_LEASE_TOKEN) || (text.n == DIGITS_HEX64 && *token << 44 != 0);
+    return !is_given(request, GROUP_LEASE_TOKEN) ||
+           (text.n == DIGITS_HEX64 && digits_read_hex64(text.p, token) && *token << 44 != 0);
 }
 
 /* Parses a message id, "STREAM-SEQ".  `before` is the text of the previous id, whose value *m still

@@ -104,8 +104,6 @@ bool server_topic_at(const struct server *s, uint64_t lsn, struct str *topic);
  * The functions that read take their value off the front of *from, and return false if it is
  * malformed.  Their results point into the input. */
 
-void          inquiry_put_number(struct buf *out, uint64_t number);
-MUST_USE bool inquiry_get_number(struct str *from, uint64_t *number);
 void          inquiry_put(struct buf *out, const struct inquiry *q);
 MUST_USE bool inquiry_get(struct str *from, struct inquiry *q);
 /* Returns false, and appends nothing, if `rows` would become longer than `bytes_max`. */

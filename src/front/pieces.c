@@ -46,12 +46,6 @@ scan_for_utf8(struct pieces *p)
     return !p->is_text || p->at == p->body.bytes.n;
 }
 
-static void
-append_text(struct buf *out, struct str s)
-{
-    CHECK(buf_add(out, s) == ERR_OK);
-}
-
 static struct str
 frame_piece(struct pieces *p, struct str piece)
 {
@@ -66,9 +60,9 @@ static struct str
 begin_member(struct pieces *p)
 {
     buf_reset(&p->text);
-    append_text(&p->text, STR(",\""));
-    append_text(&p->text, str_of(p->body.name));
-    append_text(&p->text, p->is_text ? STR("\":\"") : STR("_base64\":\""));
+    buf_append(&p->text, STR(",\""));
+    buf_append(&p->text, str_of(p->body.name));
+    buf_append(&p->text, p->is_text ? STR("\":\"") : STR("_base64\":\""));
     return buf_str(&p->text);
 }
 
@@ -84,7 +78,7 @@ encode_member_piece(struct pieces *p)
     CHECK((p->is_text ? json_add_text(&p->text, next) : base64_encode(&p->text, next)) == ERR_OK);
     p->at += next.n;
     if (!p->is_text && ends)
-        append_text(&p->text, STR("\""));
+        buf_append(&p->text, STR("\""));
     return str_cut(buf_str(&p->text), p->is_text, p->text.n - (p->is_text && !ends));
 }
 

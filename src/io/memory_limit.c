@@ -57,15 +57,6 @@ apply_group_limits(const char *mount, struct str group, const char *name, uint64
     }
 }
 
-/* Returns the text before the next colon, and leaves the text after it in *line. */
-static struct str
-cut_field(struct str *line)
-{
-    struct str field = str_cut(*line, 0, str_index(*line, ':'));
-    *line            = str_cut(*line, field.n + (field.n < line->n), line->n);
-    return field;
-}
-
 uint64_t
 memory_limit_bytes(const char *root)
 {
@@ -74,8 +65,8 @@ memory_limit_bytes(const char *root)
     struct buf groups = read_text(root, STR("/proc/self"), "cgroup");
     /* A line is NUMBER:CONTROLLERS:GROUP, and names no controllers in version 2. */
     for (struct str rest = buf_str(&groups), line; text_next_line(&rest, &line);) {
-        cut_field(&line);
-        struct str controllers = cut_field(&line);
+        str_take_until(&line, ':');
+        struct str controllers = str_take_until(&line, ':');
         if (controllers.n == 0) {
             snprintf(mount, sizeof mount, "%s/sys/fs/cgroup", root);
             apply_group_limits(mount, line, "memory.max", &least);

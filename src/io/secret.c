@@ -44,16 +44,6 @@ decode_base64(struct str text, uint8_t *to, size_t max)
     return n;
 }
 
-/* Returns the text before the next '$', and moves *rest past that '$'. */
-static struct str
-next_part(struct str *rest)
-{
-    size_t     end  = str_index(*rest, '$');
-    struct str part = str_cut(*rest, 0, end);
-    *rest           = str_cut(*rest, end + 1, rest->n);
-    return part;
-}
-
 static bool
 read_salted(struct str text, struct salted *to)
 {
@@ -62,11 +52,11 @@ read_salted(struct str text, struct salted *to)
     if (text.n >= SECRET_HASH_BYTES || !(is_old || str_starts(text, STR("$7$"))))
         return false;
     text = str_cut(text, 3, text.n);
-    if (!is_old && (!str_to_u64(next_part(&text), &iterations) || iterations == 0 ||
+    if (!is_old && (!str_to_u64(str_take_until(&text, '$'), &iterations) || iterations == 0 ||
                     iterations > SECRET_ITERATIONS_MAX))
         return false;
     to->iterations = (uint32_t)iterations;
-    to->salt_bytes = decode_base64(next_part(&text), to->salt, sizeof to->salt);
+    to->salt_bytes = decode_base64(str_take_until(&text, '$'), to->salt, sizeof to->salt);
     return to->salt_bytes > 0 && decode_base64(text, to->hash, sizeof to->hash) == sizeof to->hash;
 }
 

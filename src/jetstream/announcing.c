@@ -65,7 +65,7 @@ announcing_add(struct log *l, uint64_t seq, struct str topic)
     uint8_t            tag[TAG_BYTES];
     if (a->batch.n == 0) {
         a->context = (struct notice_context){0};
-        js_append(&a->batch, make_tag(js, tag));
+        buf_append(&a->batch, make_tag(js, tag));
         loop_timer_set(js->server->loop, &a->timer, a->allowed_at);
     }
     notice_put(&a->batch, &a->context, &(struct notice){l->partition.index, seq, topic});

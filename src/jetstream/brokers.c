@@ -104,9 +104,9 @@ js_brokers_fini(struct jetstream *js)
 static void
 put_text(struct buf *to, const char *before, struct str text)
 {
-    js_append(to, str_of(before));
+    buf_append(to, str_of(before));
     if (json_add_text(to, text) != ERR_OK) /* the text was truncated within a UTF-8 character */
-        js_append(to, STR("\"?\""));
+        buf_append(to, STR("\"?\""));
 }
 
 static struct buf *
@@ -161,10 +161,7 @@ js_announce_takeover(struct conn *c, const struct take_args *args, uint64_t *sta
 static uint64_t
 read_hex(struct str text)
 {
-    uint64_t n = 0;
-    for (size_t i = 0; i < text.n; i++)
-        n = n << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
-    return text.n == DIGITS_HEX64 ? n : 0;
+    return text.n == DIGITS_HEX64 ? digits_read_own_hex(text) : 0;
 }
 
 static bool
@@ -248,7 +245,7 @@ static void
 write_engine_json(struct jetstream *js, struct buf *t)
 {
     buf_reset(t);
-    js_append(t, STR("{\"name\":\"jetstream\""));
+    buf_append(t, STR("{\"name\":\"jetstream\""));
     if (js->is_connected)
         put_text(t, ",\"server\":", str_of(js->connected_server));
     if (server_readiness(js->server).kind == READINESS_ENGINE)
@@ -256,7 +253,7 @@ write_engine_json(struct jetstream *js, struct buf *t)
     else if (js_is_full(js))
         put_text(t, ",\"problem\":", str_of(js->server->facts.engine.full));
     put_text(t, ",\"acknowledged\":", str_of(js_monitor_durability(js)));
-    js_append(t, STR(",\"streams\":["));
+    buf_append(t, STR(",\"streams\":["));
     for (uint32_t i = 0; i < js->streams; i++) {
         const struct log *l = &js->log[i];
         put_text(t, i > 0 ? ",{\"name\":" : "{\"name\":", str_of(l->name));
@@ -268,7 +265,7 @@ write_engine_json(struct jetstream *js, struct buf *t)
                  l->state == LOG_UP ? "true" : "false", l->state == LOG_UP ? l->alive : 0,
                  (unsigned long long)l->messages, (unsigned long long)l->bytes);
     }
-    js_append(t, STR("]}"));
+    buf_append(t, STR("]}"));
 }
 
 static void

@@ -10,9 +10,9 @@ enum { REMOVALS_MAX = 256, API_WRONG_REVISION = 10071 };
 void
 bucket_put_subject(struct buf *to, const struct log *bucket, struct str key)
 {
-    js_append(to, bucket->partition.prefix);
+    buf_append(to, bucket->partition.prefix);
     for (size_t i = 0; i < key.n; i++)
-        js_append(to, key.p[i] == '/' ? STR(".") : str_cut(key, i, i + 1));
+        buf_append(to, key.p[i] == '/' ? STR(".") : str_cut(key, i, i + 1));
 }
 
 /* Sends js->text to the API. */
@@ -33,9 +33,9 @@ bucket_get(struct log *bucket, struct str key, struct js_request reply)
 {
     struct buf *text = &bucket->js->text;
     buf_reset(text);
-    js_append(text, STR("{\"last_by_subj\":\""));
+    buf_append(text, STR("{\"last_by_subj\":\""));
     bucket_put_subject(text, bucket, key);
-    js_append(text, STR("\"}"));
+    buf_append(text, STR("\"}"));
     send_call(bucket, "STREAM.MSG.GET", reply);
 }
 
@@ -46,7 +46,7 @@ bucket_get_next(struct log *bucket, struct str pattern, uint64_t revision, struc
     buf_reset(text);
     buf_sayf(text, "{\"seq\":%llu,\"next_by_subj\":\"", (unsigned long long)revision);
     bucket_put_subject(text, bucket, pattern);
-    js_append(text, STR("\"}"));
+    buf_append(text, STR("\"}"));
     send_call(bucket, "STREAM.MSG.GET", reply);
 }
 

@@ -188,12 +188,12 @@ collect_subjects(struct cached_catalog *k, const struct log *l, struct str answe
         if (!message_topic(&l->partition, subject, room, &topic))
             continue;
         struct name_head head = {k->progress[l->partition.index].is_kept ? 0 : count, topic.n};
-        js_append(&k->names, (struct str){(const uint8_t *)&head, sizeof head});
-        js_append(&k->names, topic);
+        buf_append(&k->names, (struct str){(const uint8_t *)&head, sizeof head});
+        buf_append(&k->names, topic);
         k->catalog.count++;
     }
-    js_append(without, str_cut(answer, 0, from));
-    js_append(without, rest);
+    buf_append(without, str_cut(answer, 0, from));
+    buf_append(without, rest);
     return taken;
 }
 
@@ -285,7 +285,7 @@ request_subjects(struct cached_catalog *k, uint32_t index)
              (unsigned long long)k->progress[index].offset, js->log[index].prefix,
              k->is_retained ? KIND_RETAINED : "*.");
     subject_put(t, buf_str(&k->filter));
-    js_append(t, STR("\"}"));
+    buf_append(t, STR("\"}"));
     js_send_request(js, &(struct js_request){.call     = "STREAM.INFO",
                                              .stream   = js->log[index].name,
                                              .is_kept  = k->progress[index].is_kept,
@@ -345,7 +345,7 @@ catalog_get(struct jetstream *js, const struct catalog_request *a)
                                  .streams_pending = js->streams};
     buf_init(&k->filter, 0);
     buf_init(&k->names, 0);
-    js_append(&k->filter, a->filter);
+    buf_append(&k->filter, a->filter);
     list_init(&k->requests);
     list_push_back(&js->catalogs, &k->in_all);
     js->catalog_count++;

@@ -119,7 +119,7 @@ take_step(void *ctx, uint32_t tag, const struct nats_message *reply)
         buf_sayf(text, "{\"seq\":%llu,\"next_by_subj\":\"%s*.", (unsigned long long)p->next,
                  p->log->prefix);
         subject_put(text, filter_of(p));
-        js_append(text, STR("\"}"));
+        buf_append(text, STR("\"}"));
         send_call(p, "STREAM.MSG.GET", on_found);
     }
 }

@@ -72,7 +72,7 @@ free_interest(struct jetstream *js, struct interest *i)
 {
     struct interests *all = js->interests;
     if (i->slot != NO_SLOT) {
-        js_append(&all->free_slots, (struct str){(const uint8_t *)&i->slot, sizeof i->slot});
+        buf_append(&all->free_slots, (struct str){(const uint8_t *)&i->slot, sizeof i->slot});
         nats_link_listen(js->link, i->slot, STR(""));
         js_schedule_turn(js);
     }

@@ -318,13 +318,6 @@ js_find_log(const struct jetstream *js, uint64_t stream)
     return NULL;
 }
 
-/* Appends `text` to a buffer that has no size limit, so that the call cannot fail. */
-static inline void
-js_append(struct buf *to, struct str text)
-{
-    CHECK(buf_add(to, text) == ERR_OK);
-}
-
 /* ---- jetstream.c ---- */
 
 /* Returns the connection with this pool handle, or NULL if it or the server is closing. */

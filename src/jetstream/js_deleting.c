@@ -78,16 +78,6 @@ js_is_current(const struct log *l, struct message *m, bool as_retained)
 
 /* ---- the records of deletions ---- */
 
-/* Returns the id at the end of a key. */
-static uint64_t
-id_of(struct str key)
-{
-    uint64_t id = 0;
-    for (size_t i = key.n > DIGITS_HEX64 ? key.n - DIGITS_HEX64 : 0; i < key.n; i++)
-        id = id << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    return id;
-}
-
 bool
 js_deleting_on_record(struct jetstream *js, const struct record *r)
 {
@@ -99,7 +89,7 @@ js_deleting_on_record(struct jetstream *js, const struct record *r)
     struct record     row = *r;
     struct buf        obsolete; /* the coordinator finds these records by itself */
     buf_init(&obsolete, 0);
-    row.mark             = (struct mark){id_of(r->key), 1};
+    row.mark             = (struct mark){digits_read_own_hex(r->key), 1};
     js->deletions        = deletions_add(old, &row, 1, &obsolete);
     js->erasing.has_work = true;
     blob_drop(old);
@@ -142,7 +132,7 @@ write_and_pause(struct jetstream *js, struct str key, struct str body)
 static void
 remove_if_replaced(void *ctx, const struct record *r)
 {
-    if (!deletions_have(((struct jetstream *)ctx)->deletions, id_of(r->key)))
+    if (!deletions_have(((struct jetstream *)ctx)->deletions, digits_read_own_hex(r->key)))
         write_and_pause(ctx, r->key, STR(""));
 }
 

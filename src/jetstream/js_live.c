@@ -58,9 +58,9 @@ decode_message(struct log *l, const struct nats_message *in, struct str rest)
     if (!str_to_u64(str_cut(rest, 0, dot), &after) || after >= STAMP_MAX)
         return NULL;
     buf_reset(subject);
-    js_append(subject, l->partition.prefix);
-    js_append(subject, STR(KIND_PLAIN));
-    js_append(subject, str_cut(rest, dot + 1, rest.n));
+    buf_append(subject, l->partition.prefix);
+    buf_append(subject, STR(KIND_PLAIN));
+    buf_append(subject, str_cut(rest, dot + 1, rest.n));
     as_stored.header[NATS_HEADER_SUBJECT]  = buf_str(subject);
     as_stored.header[NATS_HEADER_SEQUENCE] = STR("1");
     struct message *m = message_from_nats(&l->partition, &as_stored, wall_us_now());

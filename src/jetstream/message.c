@@ -14,15 +14,6 @@
 
 #define TIME_US_MAX UINT64_C(253402300799000000) /* the end of the year 9999 */
 
-/* Returns the text before the first `c`, and removes that text and `c` from the front of *rest. */
-static struct str
-cut_until(struct str *rest, uint8_t c)
-{
-    struct str word = str_cut(*rest, 0, str_index(*rest, c));
-    *rest           = str_cut(*rest, word.n + 1, rest->n);
-    return word;
-}
-
 /* Returns 0 unless the text is a decimal number up to STAMP_MAX. */
 static uint64_t
 parse_number(struct str text)
@@ -113,8 +104,8 @@ message_from_nats(const struct stream_partition *partition, const struct nats_me
     uint64_t   seq = parse_number(in->header[NATS_HEADER_SEQUENCE]);
     /* The source header is "STREAM SEQ ...", where SEQ is the message's number in the log. */
     if (partition->is_kept_stream) {
-        cut_until(&source, ' ');
-        seq = parse_number(cut_until(&source, ' '));
+        str_take_until(&source, ' ');
+        seq = parse_number(str_take_until(&source, ' '));
     }
     if (seq == 0)
         return NULL;
@@ -129,8 +120,8 @@ message_from_nats(const struct stream_partition *partition, const struct nats_me
     m->seq       = seq;
     m->id_hash   = hash64(in->header[NATS_HEADER_ID]);
     m->stored_us = read_time_us(in->header[NATS_HEADER_TIME]);
-    m->lamport   = parse_number(cut_until(&own, ' '));
-    m->time_us   = parse_number(cut_until(&own, ' '));
+    m->lamport   = parse_number(str_take_until(&own, ' '));
+    m->time_us   = parse_number(str_take_until(&own, ' '));
     if (m->time_us == 0)
         m->time_us = m->stored_us > 0 ? m->stored_us : now_us;
     if (header_get_value(own, at, &m->origin) && m->origin.n > 0 &&
@@ -151,8 +142,8 @@ static void
 read_header_lines(struct str text, struct nats_message *m)
 {
     while (text.n > 0) {
-        struct str line = cut_until(&text, '\n');
-        struct str name = cut_until(&line, ':');
+        struct str line = str_take_until(&text, '\n');
+        struct str name = str_take_until(&line, ':');
         for (int i = 0; i < NATS_HEADER_COUNT; i++)
             if (str_eq(name, str_of(nats_header_name[i])))
                 m->header[i] = str_trim(str_cut(line, 0, str_index(line, '\r')));

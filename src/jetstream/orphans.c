@@ -95,7 +95,7 @@ js_unlist_client(struct server *s, uint32_t slot)
     struct js_orphans *o                                   = s->jetstream->orphans;
     uint32_t           index                               = slot - 1;
     o->page[index / PAGE_SLOTS].key[index % PAGE_SLOTS][0] = '\0';
-    js_append(&o->free_slots, (struct str){(const uint8_t *)&index, sizeof index});
+    buf_append(&o->free_slots, (struct str){(const uint8_t *)&index, sizeof index});
 }
 
 bool
@@ -135,7 +135,7 @@ js_orphans_flush(struct jetstream *js)
         buf_reset(&js->text);
         for (int slot = 0; slot < PAGE_SLOTS; slot++)
             if (page->key[slot][0] != '\0')
-                js_append(&js->text, (struct str){(const uint8_t *)page->key[slot], DIGITS_HEX64});
+                buf_append(&js->text, (struct str){(const uint8_t *)page->key[slot], DIGITS_HEX64});
         bucket_set(bucket, make_page_key(js->nonce, i, key), buf_str(&js->text),
                    BUCKET_ANY_REVISION, reply_to(js, on_page_written, i));
     }

@@ -174,7 +174,7 @@ finish_publish(struct publish *p, enum err err)
         if (p->outcome.is_repeated) {
             js->repeated = p->outcome.mark;
             buf_reset(&js->repeated_origin);
-            js_append(&js->repeated_origin, p->message.header[NATS_HEADER_ORIGIN]);
+            buf_append(&js->repeated_origin, p->message.header[NATS_HEADER_ORIGIN]);
         }
         if (p->outcome.err != ERR_OK && p->who.conn == 0 && !p->log->bucket)
             tracef(TRACE_WARN,
@@ -546,8 +546,8 @@ static void
 put_number(struct buf *to, uint64_t n, struct str behind)
 {
     char text[DIGITS_U64_MAX];
-    js_append(to, (struct str){(const uint8_t *)text, digits_u64(text, n)});
-    js_append(to, behind);
+    buf_append(to, (struct str){(const uint8_t *)text, digits_u64(text, n)});
+    buf_append(to, behind);
 }
 
 /* Appends the Nats-Msg-Id.  Without an idempotency key, the id is this broker's nonce and a serial
@@ -566,13 +566,13 @@ put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str ke
     }
     digits_hex64(text, half[0]);
     digits_hex64(text + DIGITS_HEX64, half[1]);
-    js_append(to, (struct str){(const uint8_t *)text, DIGITS_HEX64});
+    buf_append(to, (struct str){(const uint8_t *)text, DIGITS_HEX64});
     /* Leading zeros of the second half are left out, because every replica stores the id and keeps
      * it in memory for 2 minutes. */
     size_t from = DIGITS_HEX64;
     while (from < sizeof text && text[from] == '0')
         from++;
-    js_append(to, (struct str){(const uint8_t *)text + from, sizeof text - from});
+    buf_append(to, (struct str){(const uint8_t *)text + from, sizeof text - from});
 }
 
 uint64_t
@@ -616,14 +616,14 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
         bucket_put_subject(t, p->log, key);
     } else if (p->outcome.live) {
         rules_apply(&js->rules, &m);
-        js_append(t, str_of(js->live_prefix));
+        buf_append(t, str_of(js->live_prefix));
         put_number(t, p->log->partition.index, STR("." KIND_LIVE));
         put_number(t, p->log->own_head, STR("."));
         subject_put(t, args->topic);
     } else {
         rules_apply(&js->rules, &m);
-        js_append(t, p->log->partition.prefix);
-        js_append(t, headers_have_retain(m.headers) ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
+        buf_append(t, p->log->partition.prefix);
+        buf_append(t, headers_have_retain(m.headers) ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
         subject_put(t, args->topic);
     }
     end[0] = t->n;

@@ -176,8 +176,7 @@ start_next_lookups(struct query *q)
 {
     struct str rest = str_cut(buf_str(&q->names), q->names_done, q->names.n);
     while (q->count < q->window && rest.n > 0) {
-        struct str name = str_cut(rest, 0, str_index(rest, '\0'));
-        rest            = str_cut(rest, name.n + 1, rest.n);
+        struct str name = str_take_until(&rest, '\0');
         q->names_done += name.n + 1;
         add_lookup(q, name, true);
     }
@@ -194,7 +193,7 @@ collect_lookups(struct query *q)
         struct message *m = q->lookup[i].found;
         if (q->found.bytes >= q->bytes_max) {
             buf_reset(&q->from);
-            js_append(&q->from, q->lookup[i].topic);
+            buf_append(&q->from, q->lookup[i].topic);
             return false;
         }
         if (!m || m->body.n == 0 || !str_eq(m->topic, q->lookup[i].topic) ||
@@ -294,11 +293,11 @@ send_lookup(struct lookup *k)
     k->is_pending = true;
     q->js->lookups_pending++;
     buf_reset(t);
-    js_append(t, STR("{\"last_by_subj\":\""));
-    js_append(t, k->log->partition.prefix);
-    js_append(t, k->is_retained ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
+    buf_append(t, STR("{\"last_by_subj\":\""));
+    buf_append(t, k->log->partition.prefix);
+    buf_append(t, k->is_retained ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
     subject_put(t, k->topic);
-    js_append(t, STR("\"}"));
+    buf_append(t, STR("\"}"));
     js_send_request(q->js, &(struct js_request){
                                .call     = k->is_backing_off ? NULL
                                            : k->is_direct    ? "DIRECT.GET"
@@ -349,7 +348,7 @@ js_query_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
     if (!q)
         return e;
     CHECK(vector_copy(&q->heads, &q->js->heads) == ERR_OK);
-    js_append(&q->names, topic);
+    buf_append(&q->names, topic);
     add_lookup(q, buf_str(&q->names), false);
     add_lookup(q, buf_str(&q->names), true);
     return ERR_OK;
@@ -364,8 +363,8 @@ is_wanted(const struct query *q, const struct conn *c, struct str name)
 static void
 add_name(struct query *q, struct str name)
 {
-    js_append(&q->names, name);
-    js_append(&q->names, STR("\0"));
+    buf_append(&q->names, name);
+    buf_append(&q->names, STR("\0"));
 }
 
 static void
@@ -389,7 +388,7 @@ on_catalog(void *ctx, const struct catalog *catalog)
     }
     buf_reset(&q->from);
     if (at < catalog->count)
-        js_append(&q->from, catalog->row[at].name);
+        buf_append(&q->from, catalog->row[at].name);
     continue_query(q);
 }
 
@@ -411,7 +410,7 @@ js_query_retained(struct conn *c, struct str filter, struct str from, size_t byt
         return e;
     q->wants_retained = true;
     q->bytes_max      = bytes;
-    js_append(&q->filter, filter);
+    buf_append(&q->filter, filter);
     if (filter_is_literal(filter)) {
         if (str_compare(filter, from) >= 0 && is_wanted(q, c, filter))
             add_name(q, filter);
@@ -419,7 +418,7 @@ js_query_retained(struct conn *c, struct str filter, struct str from, size_t byt
                                    .owner = &q->requests, .on_reply = on_literal_filter, .ctx = q});
         return ERR_OK;
     }
-    js_append(&q->from, from);
+    buf_append(&q->from, from);
     e = catalog_get(q->js, &(struct catalog_request){.filter       = filter,
                                                      .is_retained  = true,
                                                      .is_continued = from.n > 0,

@@ -355,11 +355,11 @@ request_message(struct reader *r, uint32_t index, uint64_t seq, bool has_pattern
     buf_reset(&js->text);
     buf_sayf(&js->text, "{\"seq\":%llu", (unsigned long long)seq);
     if (!is_exact_get(r->round, index)) {
-        js_append(&js->text, STR(",\"next_by_subj\":\""));
-        js_append(&js->text, has_pattern ? buf_str(&r->pattern) : STR(">"));
-        js_append(&js->text, STR("\""));
+        buf_append(&js->text, STR(",\"next_by_subj\":\""));
+        buf_append(&js->text, has_pattern ? buf_str(&r->pattern) : STR(">"));
+        buf_append(&js->text, STR("\""));
     }
-    js_append(&js->text, STR("}"));
+    buf_append(&js->text, STR("}"));
     js->counts.reads++;
     r->round->pending++;
     js_send_request(
@@ -493,9 +493,9 @@ js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx), voi
     *r = (struct reader){.log = l, .changed = changed, .ctx = ctx, .window = WINDOW_FIRST};
     buf_init(&r->pattern, 0);
     if (!str_eq(pattern, STR(">"))) {
-        js_append(&r->pattern, l->partition.prefix);
-        js_append(&r->pattern, STR("*."));
-        js_append(&r->pattern, pattern);
+        buf_append(&r->pattern, l->partition.prefix);
+        buf_append(&r->pattern, STR("*."));
+        buf_append(&r->pattern, pattern);
         buf_fit(&r->pattern);
     }
     list_init(&r->in_state);

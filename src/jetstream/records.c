@@ -140,7 +140,7 @@ static void
 collect_row(void *rows, const struct record *r)
 {
     if (!r->ended)
-        js_append(rows, (struct str){(const uint8_t *)r, sizeof *r});
+        buf_append(rows, (struct str){(const uint8_t *)r, sizeof *r});
 }
 
 static int
@@ -157,9 +157,7 @@ on_read_due(void *ctx, uint32_t tag, const struct nats_message *reply)
     (void)tag, (void)reply;
     buf_init(&rows, 0);
     for (struct str rest = read->prefixes; rest.n > 0;) {
-        size_t end = str_index(rest, '\n');
-        js_records_each(read->js, str_cut(rest, 0, end), collect_row, &rows);
-        rest = str_cut(rest, end + 1, rest.n);
+        js_records_each(read->js, str_take_until(&rest, '\n'), collect_row, &rows);
     }
     uint32_t count = (uint32_t)(rows.n / sizeof(struct record));
     if (count > 1)
@@ -194,7 +192,7 @@ static void
 add_tombstone(struct jetstream *js, uint64_t revision)
 {
     const struct tombstone t = {revision, js_now(js)};
-    js_append(&js->records->tombstones, (struct str){(const uint8_t *)&t, sizeof t});
+    buf_append(&js->records->tombstones, (struct str){(const uint8_t *)&t, sizeof t});
 }
 
 static struct copy *

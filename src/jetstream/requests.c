@@ -62,11 +62,11 @@ js_send_request(struct jetstream *js, const struct js_request *params)
     if (!params->call)
         return;
     buf_reset(&js->subject);
-    js_append(&js->subject, STR("$JS.API."));
-    js_append(&js->subject, str_of(params->call));
-    js_append(&js->subject, params->stream ? STR(".") : STR(""));
-    js_append(&js->subject, str_of(params->stream ? params->stream : ""));
-    js_append(&js->subject, params->is_kept ? STR(KEPT_SUFFIX) : STR(""));
+    buf_append(&js->subject, STR("$JS.API."));
+    buf_append(&js->subject, str_of(params->call));
+    buf_append(&js->subject, params->stream ? STR(".") : STR(""));
+    buf_append(&js->subject, str_of(params->stream ? params->stream : ""));
+    buf_append(&js->subject, params->is_kept ? STR(KEPT_SUFFIX) : STR(""));
     nats_link_send(js->link, &(struct nats_message){
                                  .subject = buf_str(&js->subject),
                                  .reply   = js_reply_subject(js, 'r', pool_handle(r), 0, reply),

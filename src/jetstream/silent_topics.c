@@ -110,7 +110,7 @@ find_retained(struct topic_sweep *w, struct str topic)
     buf_reset(text);
     buf_sayf(text, "{\"last_by_subj\":\"%s" KIND_RETAINED, w->log->prefix);
     subject_put(text, topic);
-    js_append(text, STR("\"}"));
+    buf_append(text, STR("\"}"));
     send_call(w, "STREAM.MSG.GET", on_retained_found);
 }
 

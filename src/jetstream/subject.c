@@ -36,12 +36,6 @@ get_escape(struct str text)
     return high < 0 || low < 0 ? -1 : high << 4 | low;
 }
 
-static void
-append_text(struct buf *to, struct str text)
-{
-    CHECK(buf_add(to, text) == ERR_OK);
-}
-
 void
 subject_put_token(struct buf *to, struct str text)
 {
@@ -62,10 +56,10 @@ static void
 put_level(struct buf *to, struct str level)
 {
     if (filter_level_is(level, '+'))
-        append_text(to, STR("*"));
+        buf_append(to, STR("*"));
     else
         subject_put_token(to, level);
-    append_text(to, STR("."));
+    buf_append(to, STR("."));
 }
 
 void
@@ -74,12 +68,12 @@ subject_put(struct buf *to, struct str topic)
     for (bool more = true; more;) {
         struct str level = filter_level(&topic, &more);
         if (filter_level_is(level, '#')) {
-            append_text(to, STR(">"));
+            buf_append(to, STR(">"));
             return;
         }
         put_level(to, level);
     }
-    append_text(to, STR(END));
+    buf_append(to, STR(END));
 }
 
 /* Returns how many leading levels two filters have in common, up to `most`.  '#' does not count. */
@@ -109,7 +103,7 @@ subject_put_common(struct buf *to, const struct str *filter, uint32_t count)
         levels = count_same_levels(filter[0], filter[i], levels);
     while (levels-- > 0)
         put_level(to, filter_level(&rest, &more));
-    append_text(to, STR(">"));
+    buf_append(to, STR(">"));
 }
 
 /* Decodes one token, appends it to the *n bytes in `room`, and updates *n.  Returns false if

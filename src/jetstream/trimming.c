@@ -65,7 +65,7 @@ static void
 queue_removal(struct removal r)
 {
     if (r.seq >= r.log->first)
-        js_append(&r.log->js->trimming->due, (struct str){(const uint8_t *)&r, sizeof r});
+        buf_append(&r.log->js->trimming->due, (struct str){(const uint8_t *)&r, sizeof r});
 }
 
 static js_reply_fn on_removed;
@@ -186,7 +186,7 @@ remember_message(struct trimming *t, const struct follower *f, const struct mess
         topic->is_spared    = false;
     }
     t->bytes -= topic->kept.cap;
-    js_append(&topic->kept, (struct str){(const uint8_t *)&kept, sizeof kept});
+    buf_append(&topic->kept, (struct str){(const uint8_t *)&kept, sizeof kept});
     t->bytes += topic->kept.cap;
     trim_topic(topic, server_wall(f->log->js->server));
 }

@@ -38,9 +38,7 @@ static void
 log_warnings(struct str lines)
 {
     while (lines.n > 0) {
-        size_t end = str_index(lines, '\n');
-        tracef(TRACE_WARN, "%.*s", STR_ARG(str_cut(lines, 0, end)));
-        lines = str_cut(lines, end + 1, lines.n);
+        tracef(TRACE_WARN, "%.*s", STR_ARG(str_take_until(&lines, '\n')));
     }
 }
 

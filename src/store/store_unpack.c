@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/varint_buf.h"
 #include "store/store_marks.h"
 
 #include <string.h>
@@ -95,14 +96,6 @@ correct_bit(struct pack *p)
 }
 
 static bool
-take_varint(struct str *rest, uint64_t *value)
-{
-    size_t used = varint_get(*rest, value);
-    *rest       = str_cut(*rest, used, rest->n);
-    return used > 0;
-}
-
-static bool
 decode_parts(struct pack *p)
 {
     struct str  rest = str_cut((struct str){p->image, p->bytes}, IMAGE_PACK_AT + PACK_HASH_BYTES,
@@ -113,9 +106,9 @@ decode_parts(struct pack *p)
         part.number[i] = get_number(p->image, i);
     for (p->count = 0; rest.n > 0; room -= part.messages) {
         uint64_t head, lsns, stamps, ms, arrival_ms, bytes = 0;
-        if (!take_varint(&rest, &head) || !take_varint(&rest, &lsns) ||
-            !take_varint(&rest, &stamps) || !take_varint(&rest, &ms) ||
-            !take_varint(&rest, &arrival_ms) || (head % 2 && !take_varint(&rest, &bytes)) ||
+        if (!varint_take(&rest, &head) || !varint_take(&rest, &lsns) ||
+            !varint_take(&rest, &stamps) || !varint_take(&rest, &ms) ||
+            !varint_take(&rest, &arrival_ms) || (head % 2 && !varint_take(&rest, &bytes)) ||
             bytes > rest.n || head / 2 == 0 || head / 2 > room)
             return false;
         part.number[COLUMN_FIRST] += part.messages;

@@ -29,9 +29,7 @@ static bool
 take_time(struct str *line, int64_t *ms)
 {
     uint64_t number   = 0;
-    size_t   blank    = str_index(*line, ' ');
-    bool     is_valid = str_to_u64(str_cut(*line, 0, blank), &number) && number <= INT64_MAX / 2;
-    *line             = str_cut(*line, blank + 1, line->n);
+    bool     is_valid = str_to_u64(str_take_until(line, ' '), &number) && number <= INT64_MAX / 2;
     *ms               = (int64_t)number;
     return is_valid;
 }

@@ -48,10 +48,7 @@ has_small_widths(struct str format)
 static bool
 is_call_of(const struct call *call, const char *names, uint32_t argument)
 {
-    for (struct str rest = str_of(names), name; str_next_item(&rest, &name);)
-        if (call->argument == argument && str_eq_nocase(call->name, name))
-            return true;
-    return false;
+    return call->argument == argument && str_lists_nocase(str_of(names), call->name);
 }
 
 static const char *

@@ -29,10 +29,7 @@ struct parser {
 static bool
 is_among(struct str word, const char *list)
 {
-    for (struct str rest = str_of(list), item; str_next_item(&rest, &item);)
-        if (str_eq_nocase(word, item))
-            return true;
-    return false;
+    return str_lists_nocase(str_of(list), word);
 }
 
 static struct str

@@ -68,10 +68,8 @@ hook_options_is_rejection(const struct hook_options *o, int status)
 static const char *
 check_method(struct str method)
 {
-    for (struct str rest = STR("POST, PUT, PATCH, GET, DELETE"), known;
-         str_next_item(&rest, &known);)
-        if (str_eq(method, known))
-            return NULL;
+    if (str_lists(STR("POST, PUT, PATCH, GET, DELETE"), method))
+        return NULL;
     return "it must be POST, PUT, PATCH, GET or DELETE, in capitals";
 }
 

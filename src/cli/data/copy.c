@@ -282,20 +282,14 @@ read_earlier_copies(struct copy *c)
 /* ---- copying ---- */
 
 static void
-append_text(struct buf *to, struct str text)
-{
-    CHECK(buf_add(to, text) == ERR_OK);
-}
-
-static void
 append_member(struct buf *to, struct str key, const struct json_value *value)
 {
     bool is_text = value->kind == JSON_KIND_STRING;
-    append_text(to, to->p[to->start + to->n - 1] == '{' ? STR("\"") : STR(",\""));
-    append_text(to, key);
-    append_text(to, is_text ? STR("\":\"") : STR("\":"));
-    append_text(to, value->raw);
-    append_text(to, is_text ? STR("\"") : STR(""));
+    buf_append(to, to->p[to->start + to->n - 1] == '{' ? STR("\"") : STR(",\""));
+    buf_append(to, key);
+    buf_append(to, is_text ? STR("\":\"") : STR("\":"));
+    buf_append(to, value->raw);
+    buf_append(to, is_text ? STR("\"") : STR(""));
 }
 
 /* Encodes the copy of `m` as a line for POST /topics.  If `m` is itself a copy, its "copy-time" is
@@ -306,18 +300,18 @@ write_line(struct copy *c, const struct source_message *m)
     struct view meta;
     bool        has_meta = meta_of(m, &meta) != NULL;
     buf_reset(&c->line);
-    append_text(&c->line, STR("{"));
+    buf_append(&c->line, STR("{"));
     for (size_t i = 0; i < CARRIED; i++)
         if (carried[i] && view_get(&m->view, carried[i]))
             append_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
-    append_text(&c->line, STR(",\"meta\":{"));
+    buf_append(&c->line, STR(",\"meta\":{"));
     for (uint32_t i = 0; has_meta && i < meta.all.count; i++)
         if (!is_copy_meta(meta.all.at[i].key))
             append_member(&c->line, meta.all.at[i].key, &meta.all.at[i].value);
     append_member(&c->line, STR(OF), view_get(&m->view, "id"));
     const struct json_value *time = has_meta ? view_get(&meta, TIME) : NULL;
     append_member(&c->line, STR(TIME), time ? time : view_get(&m->view, "time"));
-    append_text(&c->line, STR("}}"));
+    buf_append(&c->line, STR("}}"));
     return buf_str(&c->line);
 }
 

@@ -73,12 +73,6 @@ flush_output(struct sink *s)
     return ok;
 }
 
-static void
-append_text(struct sink *s, struct str text)
-{
-    CHECK(buf_add(&s->out, text) == ERR_OK);
-}
-
 /* ---- as JSON ---- */
 
 /* Appends JSON text.  Characters that would control a terminal become escapes such as \u009b, which
@@ -95,11 +89,11 @@ append_json(struct sink *s, struct str json)
         n = n > 0 ? n : 1;
         if (!plain_is_control(c))
             continue;
-        append_text(s, str_cut(json, done, i));
+        buf_append(&s->out, str_cut(json, done, i));
         CHECK(buf_addf(&s->out, "\\u%04x", (unsigned)c) == ERR_OK);
         done = i + n;
     }
-    append_text(s, str_cut(json, done, json.n));
+    buf_append(&s->out, str_cut(json, done, json.n));
 }
 
 /* ---- as a table ---- */
@@ -126,13 +120,13 @@ static void
 append_row(struct sink *s, const struct view *message)
 {
     for (size_t i = 0; i < COLUMNS; i++) {
-        append_text(s, i > 0 ? STR(",") : STR(""));
+        buf_append(&s->out, i > 0 ? STR(",") : STR(""));
         if (message)
             append_field(s, view_get(message, column[i]));
         else
-            append_text(s, str_of(column[i]));
+            buf_append(&s->out, str_of(column[i]));
     }
-    append_text(s, STR("\r\n"));
+    buf_append(&s->out, STR("\r\n"));
 }
 
 /* ---- the command ---- */
@@ -153,7 +147,7 @@ write_all(struct source *from, struct sink *to, const struct options *o)
             append_row(to, &m.view);
         else {
             append_json(to, m.json);
-            append_text(to, STR("\n"));
+            buf_append(&to->out, STR("\n"));
         }
         ok = to->out.n < OUT_BYTES || flush_output(to);
         progress_share(&p, "exporting", ++count, from->expected);

@@ -12,10 +12,7 @@ static bool
 is_title_of(int column, struct str title)
 {
     struct str all = str_of(column == COLUMN_BASE64 ? CSV_BASE64_TITLES : column_name[column]);
-    for (struct str one; str_next_item(&all, &one);)
-        if (str_eq_nocase(title, one))
-            return true;
-    return false;
+    return str_lists_nocase(all, title);
 }
 
 /* Returns how many of the two necessary columns the line has. */

@@ -34,12 +34,8 @@ source_parse_id(const struct json_value *id, uint64_t *stream, uint64_t *seq)
     *stream = 0;
     if (!id || id->kind != JSON_KIND_STRING || id->raw.n < DIGITS_HEX64)
         return false;
-    for (size_t i = 0; i < DIGITS_HEX64; i++) {
-        int digit = digits_hex_value(id->raw.p[i]);
-        if (digit < 0)
-            return false;
-        *stream = *stream << 4 | (uint64_t)digit;
-    }
+    if (!digits_read_hex64(id->raw.p, stream))
+        return false;
     *seq = 0; /* for a stream id without a number */
     return id->raw.n == DIGITS_HEX64 ||
            (id->raw.p[DIGITS_HEX64] == '-' &&

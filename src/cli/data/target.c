@@ -51,15 +51,6 @@ report_refused(struct target *t, uint64_t number, struct str sent, const struct 
     buf_fini(&text);
 }
 
-static struct str
-next_line(struct str *rest)
-{
-    size_t     end  = str_index(*rest, '\n');
-    struct str line = str_cut(*rest, 0, end);
-    *rest           = str_cut(*rest, end + 1, rest->n);
-    return line;
-}
-
 /* Reads the broker's answer, which has one line for each message, in order.  Advances t->first past
  * the messages that need not be sent again. */
 static int
@@ -70,8 +61,8 @@ read_answers(struct target *t, struct str body)
     int         code = EXIT_OK;
     struct str  sent = buf_str(&t->lines), line, one;
     for (; body.n > 0 && seen < t->count; seen++) {
-        line   = next_line(&body);
-        one    = next_line(&sent);
+        line   = str_take_until(&body, '\n');
+        one    = str_take_until(&sent, '\n');
         status = 0;
         if (!view_open(&answer, line))
             break;

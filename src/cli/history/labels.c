@@ -96,8 +96,7 @@ keep_text(struct labels *l, struct label *label, struct str text)
 {
     struct buf plain = {0};
     plain_add(&plain, str_cut(text, 0, TEXT_BYTES_MAX), PLAIN_LINE);
-    uint8_t *room = arena_take(&l->arena, plain.n + 1);
-    label->text   = plain.n > 0 ? str_copy(&room, buf_str(&plain)) : STR("");
+    label->text = arena_copy(&l->arena, buf_str(&plain));
     buf_fini(&plain);
 }
 

@@ -29,12 +29,6 @@ is_escape(struct str text, size_t at)
 
 /* ---- writing ---- */
 
-static void
-append_text(struct buf *out, struct str text)
-{
-    CHECK(buf_add(out, text) == ERR_OK);
-}
-
 enum place { IN_CELL, IN_NAME, IN_STRING };
 
 static void
@@ -55,8 +49,8 @@ append_escaped(struct buf *out, struct str text, enum place place)
             continue;
         }
         if (strchr(after_backslash[place], text.p[at]))
-            append_text(out, STR("\\"));
-        append_text(out, str_cut(text, at, at + bytes));
+            buf_append(out, STR("\\"));
+        buf_append(out, str_cut(text, at, at + bytes));
     }
 }
 
@@ -65,7 +59,7 @@ append_cell(struct buf *out, struct str text)
 {
     struct buf escaped = {0};
     append_escaped(&escaped, text, IN_CELL);
-    append_text(out, STR(","));
+    buf_append(out, STR(","));
     if (text.n > 0)
         csv_append_cell(out, buf_str(&escaped));
     buf_fini(&escaped);
@@ -76,7 +70,7 @@ append_number(struct buf *out, const struct reading *r)
 {
     char text[32];
     if (r->kind == READING_BOOLEAN) {
-        append_text(out, r->integer ? STR("true") : STR("false"));
+        buf_append(out, r->integer ? STR("true") : STR("false"));
     } else if (r->kind == READING_INTEGER) {
         buf_sayf(out, "%lld", (long long)r->integer);
     } else if (r->kind == READING_NUMBER) {
@@ -84,7 +78,7 @@ append_number(struct buf *out, const struct reading *r)
         do
             snprintf(text, sizeof text, "%.*g", digits, r->number);
         while (digits++ < 17 && strtod(text, NULL) != r->number);
-        append_text(out, str_of(text));
+        buf_append(out, str_of(text));
     }
 }
 
@@ -97,7 +91,7 @@ reading_text_append_row(struct buf *out, struct str topic, const struct sample *
     if (s->ns > 0)
         buf_sayf(out, "%.*s%06uZ", (int)strlen(time) - 1, time, (unsigned)s->ns);
     else
-        append_text(out, str_of(time));
+        buf_append(out, str_of(time));
     append_cell(out, topic);
     append_cell(out, r->field);
     append_cell(out, r->kind == READING_TEXT ? r->text : STR(""));
@@ -123,18 +117,18 @@ reading_text_append_line(struct buf *out, struct str topic, int64_t time_ns,
 {
     uint8_t          room[FIELD_PATH_BYTES_MAX];
     const struct str key = body_field_flatten(r->field, room);
-    append_text(out, STR("mqtt_consumer," READING_FIELD_TAG "=#"));
+    buf_append(out, STR("mqtt_consumer," READING_FIELD_TAG "=#"));
     append_escaped(out, r->field, IN_NAME);
-    append_text(out, STR(",topic="));
+    buf_append(out, STR(",topic="));
     append_escaped(out, topic, IN_NAME);
-    append_text(out, STR(" "));
+    buf_append(out, STR(" "));
     append_escaped(out, key, IN_NAME);
     buf_sayf(out, "%s=%s", choose_suffix(key, r->kind), r->kind == READING_END ? "true" : "");
     append_number(out, r);
     if (r->kind == READING_TEXT) {
-        append_text(out, STR("\""));
+        buf_append(out, STR("\""));
         append_escaped(out, r->text, IN_STRING);
-        append_text(out, STR("\""));
+        buf_append(out, STR("\""));
     }
     buf_sayf(out, "%s %lld\n", r->kind == READING_INTEGER ? "i" : "", (long long)time_ns);
 }

@@ -90,13 +90,6 @@ is_same_name(const void *a, const void *b)
     return x->topic == y->topic && str_eq(x->text, y->text);
 }
 
-static struct str
-keep_text(struct spool *s, struct str text)
-{
-    uint8_t *room = arena_take(&s->arena, text.n + 1);
-    return text.n > 0 ? str_copy(&room, text) : STR("");
-}
-
 static struct spool_name *
 find_name(struct spool *s, struct spool_name *topic, struct str text, bool may_add)
 {
@@ -107,7 +100,7 @@ find_name(struct spool *s, struct spool_name *topic, struct str text, bool may_a
         return name;
     name               = arena_take(&s->arena, sizeof *name);
     *name              = key;
-    name->text         = keep_text(s, text);
+    name->text         = arena_copy(&s->arena, text);
     name->given_ns     = INT64_MIN;
     name->last_text_ns = INT64_MIN;
     name->keeps_last   = !topic && (s->keeps_last || influx_topic_has_prefix(text));
@@ -158,7 +151,7 @@ static bool
 note_unit(struct spool *s, struct spool_series *x, const struct unit *unit, double number)
 {
     if (unit && x->unit.name.n == 0)
-        x->unit = unit_parse(keep_text(s, unit->name));
+        x->unit = unit_parse(arena_copy(&s->arena, unit->name));
     double *largest = unit ? &x->unit_max : &x->bare_max;
     *largest        = fabs(number) > *largest ? fabs(number) : *largest;
     x->is_converted |= unit && unit->factor != x->unit.factor;

@@ -33,14 +33,6 @@ title_is_unit(struct str title)
                      title) > 0;
 }
 
-static struct str
-keep_text(struct table *t, struct str text, size_t bytes_max)
-{
-    text          = str_cut(text, 0, bytes_max);
-    uint8_t *room = arena_take(&t->arena, text.n + 1);
-    return text.n > 0 ? str_copy(&room, text) : STR("");
-}
-
 /* ---- the titles ---- */
 
 static void
@@ -162,7 +154,7 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
         (time->day[ORDER_YMD] != NO_DAY && time->day[ORDER_YMD] != time->day[ORDER_DMY])) {
         t->dots_count += time->has_dots;
         if (t->two_ways_count++ == 0)
-            t->two_ways = keep_text(t, buf_str(&f->time_text), EXAMPLE_BYTES);
+            t->two_ways = arena_copy(&t->arena, str_cut(buf_str(&f->time_text), 0, EXAMPLE_BYTES));
     }
     t->iso_count += time->day[ORDER_YMD] == time->day[ORDER_DMY] && time->day[ORDER_YMD] != NO_DAY;
     for (int order = 0; order < DATE_ORDERS; order++) {
@@ -193,7 +185,7 @@ survey_cell(struct table *t, struct column *c, struct str cell)
         cell.n -= 2;
     const struct cell_number n = cell_number_parse(cell);
     if (c->filled_count++ == 0)
-        c->first = keep_text(t, cell, FIELD_PATH_BYTES_MAX);
+        c->first = arena_copy(&t->arena, str_cut(cell, 0, FIELD_PATH_BYTES_MAX));
     c->is_in_first_row |= t->row_count == 0;
     c->varies = c->varies || !str_eq(str_cut(cell, 0, FIELD_PATH_BYTES_MAX), c->first);
     c->kind_count[n.kind]++;
@@ -203,11 +195,11 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     c->digits_count += n.is_digits;
     c->hundreds_count += n.is_digits && cell.n == 3;
     if (n.kind != CELL_NUMBER && c->other_text.n == 0)
-        c->other_text = keep_text(t, cell, EXAMPLE_BYTES);
+        c->other_text = arena_copy(&t->arena, str_cut(cell, 0, EXAMPLE_BYTES));
     if (n.fits[MARK_POINT] != n.fits[MARK_COMMA])
         c->mark_count[n.fits[MARK_COMMA]]++;
     else if (n.value[MARK_POINT] != n.value[MARK_COMMA] && c->two_ways.n == 0)
-        c->two_ways = keep_text(t, cell, EXAMPLE_BYTES);
+        c->two_ways = arena_copy(&t->arena, str_cut(cell, 0, EXAMPLE_BYTES));
     if (n.is_digits || n.kind != CELL_NUMBER) {
         uint64_t hash = hash64(cell), bit = hash % DISTINCT_BITS;
         c->change_count += c->distinct_count > 0 && hash != c->last_hash;
@@ -528,11 +520,10 @@ name_series(struct table_file *f, struct column *c)
         buf_reset(&f->scratch);
         buf_sayf(&f->scratch, "%.*s (%td)", STR_ARG(c->title.n > 0 ? c->title : STR("column")),
                  c - t->column + 1);
-        c->field = keep_text(t, buf_str(&f->scratch), SIZE_MAX);
+        c->field = arena_copy(&t->arena, buf_str(&f->scratch));
     }
     if (t->single[COLUMN_TOPIC] == NO_COLUMN && f->in->topic.n == 0 && !t->has_names) {
-        c->topic = str_cut(c->field, 0, str_index(c->field, '#'));
-        c->field = str_cut(c->field, c->topic.n + 1, c->field.n);
+        c->topic = str_take_until(&c->field, '#');
     } else if (title_is_value(c->field) && t->width <= 3 &&
                !(has_title(f, "value") && has_title(f, "state"))) {
         c->field = STR("value");

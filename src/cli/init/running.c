@@ -7,10 +7,7 @@
 static bool
 is_among(const char *name, const char *names)
 {
-    for (struct str rest = str_of(names), item; str_next_item(&rest, &item);)
-        if (str_eq(item, str_of(name)))
-            return true;
-    return false;
+    return str_lists(str_of(names), str_of(name));
 }
 
 /* Returns the items of an array in the broker's answer, which are valid until the next request. */

@@ -73,9 +73,7 @@ findings_add_gap(struct findings *f, struct file_line at, const char *format, ..
 const char *
 findings_copy(struct findings *f, struct str text)
 {
-    uint8_t *copy = arena_take(&f->arena, text.n + 1), *at = copy;
-    str_copy(&at, text);
-    return (const char *)copy;
+    return (const char *)arena_copy(&f->arena, text).p;
 }
 
 const char *

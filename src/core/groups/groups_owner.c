@@ -71,14 +71,7 @@ read_group_id(struct str key, uint64_t *id)
     struct str rest = str_cut(key, sizeof GROUP_RECORDS - 1, key.n);
     if (!str_eq(str_cut(rest, DIGITS_HEX64, rest.n), STR(OWNER_SUFFIX)))
         return false;
-    *id = 0;
-    for (size_t i = 0; i < DIGITS_HEX64; i++) {
-        int digit = digits_hex_value(rest.p[i]);
-        if (digit < 0)
-            return false;
-        *id = *id << 4 | (uint64_t)digit;
-    }
-    return true;
+    return digits_read_hex64(rest.p, id);
 }
 
 void

@@ -621,13 +621,6 @@ take_on_page(struct broker *b, struct take *t, const struct page *page)
     answer_take(b, t, ERR_OK, page->records);
 }
 
-static void
-move_to_list(struct list *at, struct list *to)
-{
-    list_remove(at);
-    list_push_back(to, at);
-}
-
 void
 takeover_page(struct broker *b, uint64_t reader, struct page *page)
 {
@@ -641,7 +634,7 @@ takeover_page(struct broker *b, uint64_t reader, struct page *page)
         if (page)
             take_on_page(b, t, page);
         else
-            move_to_list(at, &all->take_reads); /* the read failed: retry */
+            list_move_back(&all->take_reads, at); /* the read failed: retry */
     }
     LIST_EACH(at, &all->gives_reading)
     {
@@ -651,7 +644,7 @@ takeover_page(struct broker *b, uint64_t reader, struct page *page)
         if (page)
             give_on_page(b, g, page);
         else
-            move_to_list(at, &all->give_reads);
+            list_move_back(&all->give_reads, at);
     }
     page_drop(page);
 }
@@ -666,7 +659,7 @@ begin_reads(struct broker *b)
         const struct lookup w = {.sent = t->best, .records = {t->records, t->records_bytes}};
         if (!start_lookup(b, &t->reader, &w))
             return;
-        move_to_list(at, &all->takes_reading);
+        list_move_back(&all->takes_reading, at);
     }
     LIST_EACH(at, &all->give_reads)
     {
@@ -674,7 +667,7 @@ begin_reads(struct broker *b)
         const struct lookup w = {.lsn = g->lsn, .sent = g->what};
         if (!start_lookup(b, &g->reader, &w))
             return;
-        move_to_list(at, &all->gives_reading);
+        list_move_back(&all->gives_reading, at);
     }
 }
 

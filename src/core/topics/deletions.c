@@ -138,15 +138,6 @@ deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES], struct b
                            .body    = buf_str(body)};
 }
 
-/* Returns the text up to the first `end`, and moves *rest behind that character. */
-static struct str
-cut_until(struct str *rest, uint8_t end)
-{
-    struct str part = str_cut(*rest, 0, str_index(*rest, end));
-    *rest           = str_cut(*rest, part.n + 1, rest->n);
-    return part;
-}
-
 /* A deletion by id gets 0, so that the search for a topic does not come across it. */
 static uint64_t
 hash_prefix(struct str filter)
@@ -181,26 +172,27 @@ parse_time(struct str text, struct wall *time)
 static bool
 parse_record(const struct record *r, struct arena *arena, struct deletion *d)
 {
-    char        key[DELETION_KEY_BYTES];
-    struct str  rest = r->body, filter = cut_until(&rest, '\n'), before = cut_until(&rest, '\n');
-    struct str  ids   = cut_until(&rest, '\n');
+    char       key[DELETION_KEY_BYTES];
+    struct str rest = r->body, filter = str_take_until(&rest, '\n'),
+               before = str_take_until(&rest, '\n');
+    struct str  ids   = str_take_until(&rest, '\n');
     struct wall since = {0}, until = DELETION_ANY_TIME;
     uint32_t    count = 0;
 
     enum deletion_kind kind;
     if (!str_eq(r->key, deletion_key(r->mark.stream, key)) ||
-        !parse_kind(cut_until(&rest, '\n'), &kind) ||
+        !parse_kind(str_take_until(&rest, '\n'), &kind) ||
         (filter.n > 0 && client_filter_problem(filter) &&
          !str_eq(filter, STR(DELETION_RETIREMENT))) ||
         (before.n > 0 && (filter.n == 0 || !parse_time(before, &until))))
         return false;
     if (kind == DELETE_READINGS
-            ? topic_problem(filter) || !parse_time(cut_until(&rest, '\n'), &since)
+            ? topic_problem(filter) || !parse_time(str_take_until(&rest, '\n'), &since)
             : (kind == DELETE_UNDO ? filter.n > 0 : rest.n > 0) || until.ms < 0)
         return false;
     struct mark *marks = arena_take(arena, (ids.n / DIGITS_HEX64 + 1) * sizeof *marks);
     for (; ids.n > 0; count++)
-        if (!mark_parse(cut_until(&ids, ','), &marks[count]) ||
+        if (!mark_parse(str_take_until(&ids, ','), &marks[count]) ||
             (count > 0 && !is_below(marks[count - 1], marks[count])))
             return false;
     *d = (struct deletion){.id          = r->mark.stream,
@@ -370,7 +362,7 @@ deletions_parse(struct str bodies)
     struct deletions *set      = NULL;
     for (uint64_t id = 1; bodies.n > 0 && id <= REMOVALS_AT_ONCE; id++) {
         const struct record record = {
-            .key = deletion_key(id, key), .mark = {id, 1}, .body = cut_until(&bodies, '\0')};
+            .key = deletion_key(id, key), .mark = {id, 1}, .body = str_take_until(&bodies, '\0')};
         struct deletions *grown = deletions_add(set, &record, 1, &replaced);
         blob_drop(set);
         set = grown;
@@ -466,7 +458,7 @@ static bool
 next_header(struct str *headers, struct str name, struct str *value)
 {
     while (headers->n > 0) {
-        struct str line = cut_until(headers, '\n');
+        struct str line = str_take_until(headers, '\n');
         *value          = str_cut(line, name.n, line.n);
         if (str_starts(line, name))
             return true;
@@ -591,8 +583,8 @@ covers_message(const struct deletions *set, const struct entry *e)
     if (!is_dead_letter(topic))
         return covers_subject(set, topic, e);
     /* The topic is "$dead/GROUP/TOPIC".  If that would be too long, only a header names TOPIC. */
-    cut_until(&topic, '/');
-    cut_until(&topic, '/');
+    str_take_until(&topic, '/');
+    str_take_until(&topic, '/');
     if (topic.n == 0 && !next_header(&headers, STR("meta-dead-topic: "), &topic))
         return false;
     return !topic_problem(topic) &&

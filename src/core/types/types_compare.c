@@ -209,13 +209,6 @@ record_set_ask(struct str after, record_next *next, void *ctx)
     return record_set_copy(&s);
 }
 
-static struct str
-copy_to_arena(struct arena *arena, struct str s)
-{
-    uint8_t *at = arena_take(arena, s.n + 1);
-    return str_copy(&at, s);
-}
-
 struct answer {
     struct record_set   set;
     struct record_span *span;
@@ -268,9 +261,9 @@ record_set_answer(const struct record_set *ask, record_next *next, void *ctx, st
                 return a.set;
             struct record *to = &a.row[a.set.rows++];
             *to               = r;
-            to->key           = copy_to_arena(arena, r.key);
-            to->origin        = copy_to_arena(arena, r.origin);
-            to->body          = copy_to_arena(arena, r.body);
+            to->key           = arena_copy(arena, r.key);
+            to->origin        = arena_copy(arena, r.origin);
+            to->body          = arena_copy(arena, r.body);
             sum += record_hash(&r);
             a.bytes += RECORD_ROW_BYTES + r.key.n + r.origin.n + r.body.n;
         }

@@ -5,10 +5,8 @@ delayed_parse(struct str text, int64_t *due_ms, struct msg *m)
 {
     uint64_t number[3];
     for (int i = 0; i < 3; i++) {
-        size_t end = str_index(text, ' ');
-        if (!str_to_u64(str_cut(text, 0, end), &number[i]))
+        if (!str_to_u64(str_take_until(&text, ' '), &number[i]))
             return false;
-        text = str_cut(text, end + 1, text.n);
     }
     if (number[1] > text.n || number[2] > text.n - number[1])
         return false;

@@ -85,12 +85,8 @@ mark_parse(struct str text, struct mark *m)
     *m = (struct mark){0};
     if (str_index(text, '-') != DIGITS_HEX64)
         return false;
-    for (size_t i = 0; i < DIGITS_HEX64; i++) {
-        int digit = digits_hex_value(text.p[i]);
-        if (digit < 0)
-            return false;
-        m->stream = m->stream << 4 | (uint64_t)digit;
-    }
+    if (!digits_read_hex64(text.p, &m->stream))
+        return false;
     return str_to_u64(str_cut(text, DIGITS_HEX64 + 1, text.n), &m->seq) && m->stream > 0 &&
            m->seq > 0 && (m->stream | m->seq) <= INT64_MAX;
 }

@@ -88,13 +88,9 @@ add_policy(struct buf *out, const struct server *s)
 static bool
 accepts_gzip(const struct http_headers *headers)
 {
-    struct str list, one;
-    if (!http_header_find(headers, STR("Accept-Encoding"), &list))
-        return false;
-    while (str_next_item(&list, &one))
-        if (str_eq_nocase(one, STR("gzip")))
-            return true;
-    return false;
+    struct str list;
+    return http_header_find(headers, STR("Accept-Encoding"), &list) &&
+           str_lists_nocase(list, STR("gzip"));
 }
 
 /* Returns true if If-None-Match lists `tag`.  A proxy that compresses may have made the tag

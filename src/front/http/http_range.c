@@ -222,10 +222,7 @@ on_range_read(struct range_visitor *v, struct conn *c, const struct range_result
 static bool
 read_token_number(struct str *text, uint64_t max, uint64_t *number)
 {
-    size_t dot      = str_index(*text, '.');
-    bool   is_valid = str_to_u64(str_cut(*text, 0, dot), number) && *number <= max;
-    *text           = str_cut(*text, dot + 1, text->n);
-    return is_valid;
+    return str_to_u64(str_take_until(text, '.'), number) && *number <= max;
 }
 
 static bool

@@ -176,8 +176,7 @@ end_session_item(const struct conn *reader, struct buf *out, struct str filters)
 {
     render(out, STR(",\"first_filters\":["));
     while (filters.n > 0) {
-        struct str filter = str_cut(filters, 0, str_index(filters, '\n'));
-        filters           = str_cut(filters, filter.n + 1, filters.n);
+        struct str filter = str_take_until(&filters, '\n');
         if (!conn_may_subscribe(reader, filter))
             continue;
         separate_item(out);

@@ -1,12 +1,6 @@
 #include "front/http/origin.h"
 
 static bool
-is_digit(uint8_t b)
-{
-    return b >= '0' && b <= '9';
-}
-
-static bool
 is_letter(uint8_t b)
 {
     return b >= 'a' && b <= 'z';
@@ -26,7 +20,7 @@ is_scheme(struct str s)
 {
     for (size_t i = 0; i < s.n; i++)
         if (!is_letter(s.p[i]) &&
-            !(i > 0 && (is_digit(s.p[i]) || s.p[i] == '+' || s.p[i] == '-' || s.p[i] == '.')))
+            !(i > 0 && (byte_is_digit(s.p[i]) || s.p[i] == '+' || s.p[i] == '-' || s.p[i] == '.')))
             return false;
     return s.n > 0;
 }
@@ -41,8 +35,8 @@ is_host(struct str s)
     s = ip6 ? str_cut(s, 1, s.n - 1) : s;
     for (size_t i = 0; i < s.n; i++) {
         uint8_t b = s.p[i];
-        if (ip6 ? !is_digit(b) && !(b >= 'a' && b <= 'f') && b != ':' && b != '.'
-                : !is_digit(b) && !is_letter(b) && b != '.' && b != '-' && b != '_')
+        if (ip6 ? !byte_is_digit(b) && !(b >= 'a' && b <= 'f') && b != ':' && b != '.'
+                : !byte_is_digit(b) && !is_letter(b) && b != '.' && b != '-' && b != '_')
             return false;
     }
     return s.n > 0;

@@ -232,15 +232,6 @@ headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_
 
 /* ---- reading ---- */
 
-static uint64_t
-read_hex(struct str hex)
-{
-    uint64_t value = 0;
-    for (size_t i = 0; i < hex.n; i++)
-        value = value << 4 | (uint64_t)(digits_hex_value(hex.p[i]) & 15);
-    return value;
-}
-
 /* Returns true if the properties are well-formed and may be forwarded in a PUBLISH.  Another
  * program may have stored anything in the hidden header. */
 static bool
@@ -269,11 +260,11 @@ read_hidden(struct str value, struct buf *room, struct mqtt_meta *meta)
         size_t     digits    = has_hex64 ? DIGITS_HEX64 : flags.p[i] == 'i' ? ID_DIGITS : 0;
         struct str hex       = str_cut(flags, i + 1, i + 1 + digits);
         if (flags.p[i] == 'p')
-            meta->publisher = read_hex(hex);
+            meta->publisher = digits_read_own_hex(hex);
         if (flags.p[i] == 'w')
-            meta->will = read_hex(hex);
+            meta->will = digits_read_own_hex(hex);
         if (flags.p[i] == 'i')
-            meta->id = (uint16_t)read_hex(hex);
+            meta->id = (uint16_t)digits_read_own_hex(hex);
         i += hex.n;
     }
     CHECK(buf_room(room, text.n / BASE64_LETTERS * BASE64_BYTES + 1, &to) == ERR_OK);

@@ -25,12 +25,6 @@ is_blank(uint8_t c)
     return c == ' ' || c == '\t' || c == '\r' || c == '\0';
 }
 
-static bool
-is_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static struct str
 skip_blanks(struct str text)
 {
@@ -177,7 +171,7 @@ parse_number(struct str text, struct reading *r)
         text = digits;
     }
     r->kind = READING_NUMBER;
-    if (is_digit(suffix) && body_field_parse(text, &r->number))
+    if (byte_is_digit(suffix) && body_field_parse(text, &r->number))
         return NULL;
     char copy[NUMBER_BYTES_MAX + 1] = "", *end;
     memcpy(copy, text.p, str_cut(text, 0, NUMBER_BYTES_MAX).n);
@@ -193,7 +187,7 @@ parse_value(struct arena *arena, struct str text, struct reading *r)
     if (text.n == 0)
         return "missing field value";
     const uint8_t first = text.p[0];
-    if (is_digit(first) || first == '-' || first == '.' || first == 'N' || first == 'n')
+    if (byte_is_digit(first) || first == '-' || first == '.' || first == 'N' || first == 'n')
         return parse_number(text, r);
     if (first != '"') {
         r->kind    = READING_BOOLEAN;
@@ -363,12 +357,6 @@ line_make_topic(struct line_parser *p, struct buf *topic)
     return NULL;
 }
 
-static void
-append_text(struct buf *out, struct str text)
-{
-    CHECK(buf_add(out, text) == ERR_OK);
-}
-
 void
 line_append_printable(struct buf *out, struct str text)
 {
@@ -377,10 +365,10 @@ line_append_printable(struct buf *out, struct str text)
         uint32_t c            = 0;
         size_t   bytes        = utf8_decode(str_cut(text, at, text.n), &c);
         bool     is_printable = bytes > 0 && c >= ' ' && (c < 0x7f || c >= 0xa0);
-        append_text(out, is_printable ? str_cut(text, at, at + bytes) : STR("?"));
+        buf_append(out, is_printable ? str_cut(text, at, at + bytes) : STR("?"));
         at += bytes > 0 ? bytes : 1;
     }
-    append_text(out, at < text.n ? STR("...") : STR(""));
+    buf_append(out, at < text.n ? STR("...") : STR(""));
 }
 
 /* Most literals are valid JSON, and printing a double would take longer than the whole parse. */
@@ -389,13 +377,14 @@ append_number(struct buf *body, const struct line_field *f)
 {
     const struct str size  = str_cut(f->literal, f->literal.p[0] == '-', f->literal.n);
     size_t           point = 0;
-    while (point < size.n && is_digit(size.p[point]))
+    while (point < size.n && byte_is_digit(size.p[point]))
         point++;
-    bool is_json = point > 0 && (point == 1 || size.p[0] != '0') && is_digit(size.p[size.n - 1]) &&
-                   (point == size.n || size.p[point] != '.' || is_digit(size.p[point + 1]));
+    bool is_json = point > 0 && (point == 1 || size.p[0] != '0') &&
+                   byte_is_digit(size.p[size.n - 1]) &&
+                   (point == size.n || size.p[point] != '.' || byte_is_digit(size.p[point + 1]));
     if (is_json && size.n <= COPIED_NUMBER_BYTES_MAX) {
-        append_text(body, f->literal);
-        append_text(body, point == size.n ? STR(".0") : STR(""));
+        buf_append(body, f->literal);
+        buf_append(body, point == size.n ? STR(".0") : STR(""));
     } else {
         buf_sayf(body, "%.16e", f->reading.number);
     }
@@ -406,20 +395,20 @@ line_make_body(const struct line_parser *p, struct buf *body)
 {
     for (uint32_t i = 0; i < p->field_count; i++) {
         const struct reading *r = &p->field[i].reading;
-        append_text(body, i == 0 ? STR("{") : STR(","));
+        buf_append(body, i == 0 ? STR("{") : STR(","));
         CHECK(json_add_text(body, p->field[i].name) == ERR_OK);
-        append_text(body, r->kind == READING_INTEGER && r->integer < 0 ? STR(":-") : STR(":"));
+        buf_append(body, r->kind == READING_INTEGER && r->integer < 0 ? STR(":-") : STR(":"));
         if (r->kind == READING_NUMBER) {
             append_number(body, &p->field[i]);
         } else if (r->kind == READING_TEXT) {
             CHECK(json_add_text(body, r->text) == ERR_OK);
         } else if (r->kind == READING_BOOLEAN) {
-            append_text(body, r->integer ? STR("true") : STR("false"));
+            buf_append(body, r->integer ? STR("true") : STR("false"));
         } else {
             char     digits[DIGITS_U64_MAX];
             uint64_t size = r->integer < 0 ? 0 - (uint64_t)r->integer : (uint64_t)r->integer;
-            append_text(body, (struct str){(const uint8_t *)digits, digits_u64(digits, size)});
+            buf_append(body, (struct str){(const uint8_t *)digits, digits_u64(digits, size)});
         }
     }
-    append_text(body, STR("}"));
+    buf_append(body, STR("}"));
 }

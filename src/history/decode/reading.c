@@ -48,16 +48,10 @@ is_unit(struct str text)
 }
 
 static bool
-is_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9';
-}
-
-static bool
 parse_with_unit(struct str text, double *value)
 {
     size_t first = text.n > 0 && (text.p[0] == '-' || text.p[0] == '+'), end = first;
-    while (end < text.n && (is_digit(text.p[end]) || text.p[end] == '.'))
+    while (end < text.n && (byte_is_digit(text.p[end]) || text.p[end] == '.'))
         end++;
     if (end == first || (end - first > 1 && text.p[first] == '0' && text.p[first + 1] != '.'))
         return false; /* an id such as 007A has leading zeros */
@@ -89,19 +83,13 @@ reading_parse(struct str text, double *value)
     return json_text(&string, room, &text) && parse_with_unit(text, value);
 }
 
-static bool
-is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 bool
 reading_visit(struct str body, body_field_visitor *visit, void *ctx)
 {
     body.n -= body.n > 0 && body.p[body.n - 1] == '\0';
-    while (body.n > 0 && is_blank(body.p[body.n - 1]))
+    while (body.n > 0 && byte_is_space(body.p[body.n - 1]))
         body.n--;
-    while (body.n > 0 && is_blank(body.p[0]))
+    while (body.n > 0 && byte_is_space(body.p[0]))
         body = str_cut(body, 1, body.n);
     if (body.n == 0 || body.n > READING_BODY_BYTES_MAX)
         return false;
@@ -122,7 +110,7 @@ reading_parse_time(struct str text, int64_t *ms)
     double              number;
     uint64_t            whole;
     text = str_trim(text);
-    if (text.n >= strlen("2026-01-02") && is_digit(text.p[0]) && text.p[4] == '-') {
+    if (text.n >= strlen("2026-01-02") && byte_is_digit(text.p[0]) && text.p[4] == '-') {
         bool is_valid = when_parse(text, time, &time);
         *ms           = time.ms;
         return is_valid;
@@ -131,7 +119,7 @@ reading_parse_time(struct str text, int64_t *ms)
         *ms = (int64_t)(whole / 1000000); /* a double would round nanoseconds */
         return true;
     }
-    if (text.n == 0 || !is_digit(text.p[0]) || !body_field_parse(text, &number))
+    if (text.n == 0 || !byte_is_digit(text.p[0]) || !body_field_parse(text, &number))
         return false;
     for (size_t i = 0; i < sizeof ms_per_unit / sizeof *ms_per_unit; i++) {
         double scaled = number * ms_per_unit[i];

@@ -17,12 +17,6 @@ rest_of(const struct influx_scanner *s)
 }
 
 static bool
-is_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9';
-}
-
-static bool
 is_letter(uint8_t c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
@@ -85,7 +79,7 @@ static bool
 scan_digits(struct influx_scanner *s, int64_t *number)
 {
     bool fits = true;
-    for (*number = 0; is_digit(peek(s, 0)); s->at++) {
+    for (*number = 0; byte_is_digit(peek(s, 0)); s->at++) {
         fits    = fits && *number <= (INT64_MAX - (peek(s, 0) - '0')) / 10;
         *number = fits ? *number * 10 + (peek(s, 0) - '0') : INT64_MAX;
     }
@@ -134,7 +128,7 @@ scan_number(struct influx_scanner *s)
         if (!fits || count > (INT64_MAX - t.integer) / unit)
             return make_invalid(t.at, "a duration of more than 292 years");
         t.integer += count * unit;
-        if (!is_digit(peek(s, 0)))
+        if (!byte_is_digit(peek(s, 0)))
             break;
         fits = scan_digits(s, &count);
         unit = scan_unit(s);
@@ -156,13 +150,13 @@ influx_scan(struct influx_scanner *s)
     uint8_t c     = peek(s, 0);
     if (start == s->in.n)
         return (struct influx_token){TOKEN_END, STR("EOF"), .at = start};
-    if (is_digit(c) || (c == '.' && is_digit(peek(s, 1))))
+    if (byte_is_digit(c) || (c == '.' && byte_is_digit(peek(s, 1))))
         return scan_number(s);
     s->at++;
     if (c == '"' || c == '\'')
         return scan_quoted(s, c == '"' ? TOKEN_QUOTED : TOKEN_STRING);
     if (is_letter(c) || c == '$') {
-        while (is_letter(peek(s, 0)) || is_digit(peek(s, 0)))
+        while (is_letter(peek(s, 0)) || byte_is_digit(peek(s, 0)))
             s->at++;
         return (struct influx_token){c == '$' ? TOKEN_PARAMETER : TOKEN_WORD,
                                      str_cut(s->in, start + (c == '$'), s->at), .at = start};

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "base/varint.h"
+#include "base/varint_buf.h"
 #include "core/broker_deletions.h"
 #include "core/log/batch.h"
 #include "core/log/journal.h"
@@ -109,10 +110,10 @@ send_exchange(struct server *s, const struct addr *to, const struct exchange *e)
     struct buf     text      = {0};
     buf_sayf(&text, "%s", STATISTICS_FRAME);
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        inquiry_put_number(&text, numbers[i]);
+        varint_append(&text, numbers[i]);
     for (uint32_t i = 0; i < e->cursor.count; i++) {
-        inquiry_put_number(&text, e->cursor.at[i].stream);
-        inquiry_put_number(&text, e->cursor.at[i].seq);
+        varint_append(&text, e->cursor.at[i].stream);
+        varint_append(&text, e->cursor.at[i].seq);
     }
     CHECK(buf_add(&text, buf_str(&e->page)) == ERR_OK);
     if (text.n <= GROUP_FRAME_BYTES_MAX)
@@ -124,7 +125,7 @@ static bool
 read_signed(struct str *text, int64_t max, int64_t *value)
 {
     uint64_t number;
-    if (!inquiry_get_number(text, &number))
+    if (!varint_take(text, &number))
         return false;
     *value = zigzag_decode(number);
     return *value >= -max && *value <= max;
@@ -134,20 +135,19 @@ static bool
 read_exchange(struct str text, struct exchange *e)
 {
     uint64_t part, count;
-    if (!inquiry_get_number(&text, &e->type) || e->type > NO_STATISTICS ||
-        !inquiry_get_number(&text, &e->number) || !inquiry_get_number(&text, &e->keep_ms) ||
-        !inquiry_get_number(&text, &e->deletions_version) || e->deletions_version > INT64_MAX ||
+    if (!varint_take(&text, &e->type) || e->type > NO_STATISTICS ||
+        !varint_take(&text, &e->number) || !varint_take(&text, &e->keep_ms) ||
+        !varint_take(&text, &e->deletions_version) || e->deletions_version > INT64_MAX ||
         !read_signed(&text, FAR_MS, &e->times.from) ||
-        !read_signed(&text, FAR_MS, &e->times.until) || !inquiry_get_number(&text, &part) ||
+        !read_signed(&text, FAR_MS, &e->times.until) || !varint_take(&text, &part) ||
         part > PAGES_END ||
         !read_signed(&text, FAR_MS / (part == PAGES_HOURS ? DAY_MS : STEP_MS) + 1, &e->place.key) ||
         !read_signed(&text, INT64_MAX, &e->place.series) ||
-        !read_signed(&text, INT64_MAX, &e->place.hour) || !inquiry_get_number(&text, &count))
+        !read_signed(&text, INT64_MAX, &e->place.hour) || !varint_take(&text, &count))
         return false;
     e->place.part = (enum page_part)part;
     for (struct mark m; count > 0; count--)
-        if (!inquiry_get_number(&text, &m.stream) || !inquiry_get_number(&text, &m.seq) ||
-            m.stream == 0 ||
+        if (!varint_take(&text, &m.stream) || !varint_take(&text, &m.seq) || m.stream == 0 ||
             (e->cursor.count > 0 && m.stream <= e->cursor.at[e->cursor.count - 1].stream) ||
             vector_raise(&e->cursor, m) != ERR_OK)
             return false;

@@ -34,21 +34,13 @@ write_key(struct series_name from, char key[KEY_BYTES])
     return str_of(key);
 }
 
-static struct str
-cut_line(struct str *rest)
-{
-    struct str line = str_cut(*rest, 0, str_index(*rest, '\n'));
-    *rest           = str_cut(*rest, line.n + 1, rest->n);
-    return line;
-}
-
 static bool
 parse_rename(struct str key, struct str body, struct rename *r)
 {
     char        expected[KEY_BYTES];
     struct wall until    = {0};
-    bool        is_valid = !series_name_parse(cut_line(&body), &r->from) &&
-                    !series_name_parse(cut_line(&body), &r->to) &&
+    bool        is_valid = !series_name_parse(str_take_until(&body, '\n'), &r->from) &&
+                    !series_name_parse(str_take_until(&body, '\n'), &r->to) &&
                     !r->from.field.p == !r->to.field.p &&
                     str_eq(key, write_key(r->from, expected)) && when_parse(body, until, &until);
     r->until_ms = until.ms;

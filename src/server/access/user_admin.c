@@ -24,12 +24,6 @@ compare_names(const void *a, const void *b)
     return str_compare(str_of((*x)->name), str_of((*y)->name));
 }
 
-static void
-append_text(struct buf *out, struct str s)
-{
-    CHECK(buf_add(out, s) == ERR_OK);
-}
-
 /* Lists and first records leave such a member out, since few users have deny rules. */
 static bool
 is_empty_deny_list(const struct user *u, int member)
@@ -41,17 +35,17 @@ static void
 render_list_entry(const struct user *u, struct buf *out)
 {
     struct str hash = str_of(u->hash);
-    append_text(out, STR("{"));
+    buf_append(out, STR("{"));
     for (int m = 0; m < USER_MEMBERS; m++)
         if (m != USER_HASH && !is_empty_deny_list(u, m)) {
             user_render(u, (enum user_member)m, out);
-            append_text(out, STR(","));
+            buf_append(out, STR(","));
         }
-    append_text(out, STR("\"secret\":\""));
-    append_text(out, hash.n == 0                        ? STR("none")
-                     : str_starts(hash, STR("sha256:")) ? STR("generated")
-                                                        : STR("password"));
-    append_text(out, STR("\"}"));
+    buf_append(out, STR("\"secret\":\""));
+    buf_append(out, hash.n == 0                        ? STR("none")
+                    : str_starts(hash, STR("sha256:")) ? STR("generated")
+                                                       : STR("password"));
+    buf_append(out, STR("\"}"));
 }
 
 void
@@ -67,7 +61,7 @@ server_list_users(const struct server *s, struct buf *out)
         user[n++] = all->file_admin;
     qsort(user, n, sizeof(void *), compare_names);
     for (size_t i = 0; i < n; i++) {
-        append_text(out, i > 0 ? STR(",") : STR(""));
+        buf_append(out, i > 0 ? STR(",") : STR(""));
         render_list_entry(user[i], out);
     }
     mem_free(user);
@@ -97,18 +91,18 @@ publish_member(struct conn *c, const struct user *u, int member, uint64_t ref)
     buf_init(&body, 0);
     user_key(u->id, key);
     buf_sayf(&line, RECORD_LINE "%s", key);
-    append_text(&body, STR("{"));
+    buf_append(&body, STR("{"));
     for (int m = 0; m < USER_MEMBERS; m++)
         if (m == member || (member == USER_MEMBERS && !is_empty_deny_list(u, m))) {
-            append_text(&body, body.n > 1 ? STR(",") : STR(""));
+            buf_append(&body, body.n > 1 ? STR(",") : STR(""));
             user_render_stored(u, (enum user_member)m, &body);
         }
-    append_text(&body, STR("}"));
+    buf_append(&body, STR("}"));
     if (member < USER_MEMBERS) {
-        append_text(&line, STR("/"));
-        append_text(&line, user_member_word((enum user_member)member));
+        buf_append(&line, STR("/"));
+        buf_append(&line, user_member_word((enum user_member)member));
     }
-    append_text(&line, STR("\n"));
+    buf_append(&line, STR("\n"));
     const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
                                       .headers = buf_str(&line),
                                       .body    = buf_str(&body),

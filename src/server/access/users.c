@@ -237,20 +237,14 @@ user_apply_json(struct user *u, struct str object)
 }
 
 static void
-append_text(struct buf *out, struct str s)
-{
-    CHECK(buf_add(out, s) == ERR_OK);
-}
-
-static void
 render_filters(const struct filters *f, struct buf *out)
 {
-    append_text(out, STR("["));
+    buf_append(out, STR("["));
     for (uint32_t i = 0; f && i < f->count; i++) {
-        append_text(out, i > 0 ? STR(",") : STR(""));
+        buf_append(out, i > 0 ? STR(",") : STR(""));
         CHECK(json_add_text(out, f->at[i]) == ERR_OK);
     }
-    append_text(out, STR("]"));
+    buf_append(out, STR("]"));
 }
 
 const char *
@@ -263,9 +257,9 @@ void
 user_render(const struct user *u, enum user_member m, struct buf *out)
 {
     const char *const text[] = {u->name, u->hash, role_name[u->role]};
-    append_text(out, STR("\""));
-    append_text(out, user_member_name(m));
-    append_text(out, STR("\":"));
+    buf_append(out, STR("\""));
+    buf_append(out, user_member_name(m));
+    buf_append(out, STR("\":"));
     if (m < USER_PUBLISH)
         CHECK(json_add_text(out, str_of(text[m])) == ERR_OK);
     else
@@ -314,13 +308,13 @@ expand_placeholders(struct str filter, struct str user, struct str client, struc
     for (size_t i = 0; i < filter.n; i++) {
         bool is_name = has_placeholder(str_cut(filter, i, i + 2));
         if (!is_name) {
-            append_text(out, str_cut(filter, i, i + 1));
+            buf_append(out, str_cut(filter, i, i + 1));
             continue;
         }
         struct str name = filter.p[++i] == 'u' ? user : client;
         if (!is_one_level(name) || (out->n == 0 && name.p[0] == '$'))
             return false;
-        append_text(out, name);
+        buf_append(out, name);
     }
     return out->n <= TOPIC_BYTES_MAX && !client_filter_problem(buf_str(out));
 }
@@ -334,7 +328,7 @@ widen_filter(struct str filter, struct buf *out)
     buf_reset(out);
     for (struct str level; !has_placeholder(level = filter_level(&filter, &has_more));)
         buf_sayf(out, "%.*s/", STR_ARG(level));
-    append_text(out, STR("#"));
+    buf_append(out, STR("#"));
 }
 
 struct filters *
@@ -395,13 +389,7 @@ user_id_of(struct str key, uint64_t *id)
     if (!str_starts(key, STR(USER_RECORDS)) || key.n < at + DIGITS_HEX64 ||
         (key.n > at + DIGITS_HEX64 && key.p[at + DIGITS_HEX64] != '/'))
         return false;
-    for (size_t i = at; i < at + DIGITS_HEX64; i++) {
-        int d = digits_hex_value(key.p[i]);
-        if (d < 0)
-            return false;
-        *id = *id << 4 | (uint64_t)d;
-    }
-    return true;
+    return digits_read_hex64(key.p + at, id);
 }
 
 /* Takes the secret and all rights from a damaged user. A user whose name was lost gets a substitute

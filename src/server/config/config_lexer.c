@@ -31,10 +31,7 @@ section_kind_named(struct str name)
 bool
 section_kind_lists(const char *list, struct str option)
 {
-    for (struct str rest = str_of(list ? list : ""), item; str_next_item(&rest, &item);)
-        if (str_eq_nocase(option, item))
-            return true;
-    return false;
+    return list && str_lists_nocase(str_of(list), option);
 }
 
 char *

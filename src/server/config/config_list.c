@@ -9,15 +9,6 @@
 
 /* ---- secrets ---- */
 
-static bool
-is_one_of(struct str name, const char *names)
-{
-    for (struct str rest = str_of(names), item; str_next_item(&rest, &item);)
-        if (str_eq(name, item))
-            return true;
-    return false;
-}
-
 /* Appends the scheme, host and port of each URL.  Any other part may be a secret, and a password
  * may contain the characters that end a host. */
 static void
@@ -41,9 +32,9 @@ write_hosts(struct str urls, struct buf *out)
 static void
 write_shown(struct str name, struct str value, struct buf *out)
 {
-    if (value.n > 0 && is_one_of(name, "nats-password, header, hash, body"))
+    if (value.n > 0 && str_lists(STR("nats-password, header, hash, body"), name))
         buf_sayf(out, HIDDEN);
-    else if (is_one_of(name, "url, keys-url, heartbeat-url, nats, nats-monitor"))
+    else if (str_lists(STR("url, keys-url, heartbeat-url, nats, nats-monitor"), name))
         write_hosts(value, out);
     else
         buf_sayf(out, "%.*s", STR_ARG(value));
@@ -58,13 +49,6 @@ struct lister {
     struct buf          value, shown;
 };
 
-static struct str
-copy_text(struct config_list *list, struct str text)
-{
-    uint8_t *room = arena_take(&list->texts, text.n + 1);
-    return text.n > 0 ? str_copy(&room, text) : STR("");
-}
-
 static void
 add_entry(void *ctx, struct str name, struct str value)
 {
@@ -76,9 +60,9 @@ add_entry(void *ctx, struct str name, struct str value)
     }
     buf_reset(&l->shown);
     write_shown(name, value, &l->shown);
-    list->at[list->count++] =
-        (struct config_entry){l->section, copy_text(list, name), copy_text(list, value),
-                              copy_text(list, buf_str(&l->shown)), l->given};
+    list->at[list->count++] = (struct config_entry){
+        l->section, arena_copy(&list->texts, name), arena_copy(&list->texts, value),
+        arena_copy(&list->texts, buf_str(&l->shown)), l->given};
 }
 
 /* Adds the text in l->value, and empties that. */
@@ -93,7 +77,7 @@ static void
 begin_section(struct lister *l, const char *kind, struct str name)
 {
     buf_sayf(&l->value, "[%s \"%.*s\"]", kind, STR_ARG(name));
-    l->section = copy_text(l->list, buf_str(&l->value));
+    l->section = arena_copy(&l->list->texts, buf_str(&l->value));
     buf_reset(&l->value);
 }
 

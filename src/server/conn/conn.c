@@ -309,12 +309,6 @@ front_of(uint8_t first)
     return first >> 4 == 1 ? &front_mqtt : NULL;
 }
 
-static bool
-is_blank(uint8_t b)
-{
-    return b == ' ' || b == '\t' || b == '\r' || b == '\n';
-}
-
 static void
 tell_opened(const struct conn *c)
 {
@@ -357,7 +351,7 @@ static bool
 recognize(struct conn *c, struct str *s)
 {
     touch(c);
-    while (c->first == 0 && s->n > 0 && is_blank(s->p[0]))
+    while (c->first == 0 && s->n > 0 && byte_is_space(s->p[0]))
         *s = str_cut(*s, 1, s->n);
     if (s->n == 0)
         return false;

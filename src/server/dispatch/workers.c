@@ -63,10 +63,7 @@ write_text(struct buf *b, struct str s)
 static bool
 read_number(struct str *s, uint64_t *n)
 {
-    size_t end = str_index(*s, ' ');
-    bool   is  = str_to_u64(str_cut(*s, 0, end), n);
-    *s         = str_cut(*s, end + 1, s->n);
-    return is;
+    return str_to_u64(str_take_until(s, ' '), n);
 }
 
 static bool

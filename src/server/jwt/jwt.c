@@ -114,9 +114,7 @@ jwt_claim(const struct jwt *token, const char *name)
         const struct json_value *value = json_given(object, path);
         if (value)
             return *value;
-        size_t dot = str_index(path, '.');
-        value      = json_given(object, str_cut(path, 0, dot));
-        path       = str_cut(path, dot + 1, path.n);
+        value = json_given(object, str_take_until(&path, '.'));
         if (!value || value->kind != JSON_KIND_OBJECT ||
             json_parse(value->raw, &inner, &syntax) != ERR_OK)
             return (struct json_value){.kind = JSON_KIND_NULL};

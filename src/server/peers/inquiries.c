@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/varint_buf.h"
 #include "core/broker_deletions.h"
 #include "core/log/batch.h"
 #include "core/members/roster.h"
@@ -61,7 +62,7 @@ make_frame(const uint64_t *number, size_t count)
     struct buf text = {0};
     render(&text, STR(INQUIRY_FRAME));
     for (size_t i = 0; i < count; i++)
-        inquiry_put_number(&text, number[i]);
+        varint_append(&text, number[i]);
     return text;
 }
 
@@ -137,7 +138,7 @@ answer_next_question(struct inquiries *all)
     memcpy(&head, buf_str(&all->questions).p, sizeof head);
     struct str text = str_cut(buf_str(&all->questions), sizeof head, sizeof head + head.bytes);
     buf_init(&a.rows, 0);
-    bool is_accepted = inquiry_get_number(&text, &rank) && inquiry_get(&text, &q) &&
+    bool is_accepted = varint_take(&text, &rank) && inquiry_get(&text, &q) &&
                        peer_longest_queue_bytes(all->server) < LINK_BACKLOG_BYTES_MAX;
     if (is_accepted && q.kind >= INQUIRY_DELETION) {
         start_preview(all->server, &q, (struct inquirer){head.from, head.serial, false});
@@ -404,8 +405,7 @@ static void
 keep_answer(struct open_inquiry *o, const struct addr *from, struct str text)
 {
     uint64_t result = 0, next = 0;
-    if (!inquiry_get_number(&text, &result) || !inquiry_get_number(&text, &next) ||
-        !inquiry_rows_are_valid(text))
+    if (!varint_take(&text, &result) || !varint_take(&text, &next) || !inquiry_rows_are_valid(text))
         return;
     for (uint32_t i = 0; i < o->count; i++) {
         struct inquired_broker *b = &o->broker[i];
@@ -424,7 +424,7 @@ inquiries_on_frame(struct inquiries *all, const struct addr *from, struct str te
 {
     uint64_t type = 0, serial = 0;
     text = str_cut(text, STR(INQUIRY_FRAME).n, text.n);
-    if (!inquiry_get_number(&text, &type) || !inquiry_get_number(&text, &serial))
+    if (!varint_take(&text, &type) || !varint_take(&text, &serial))
         return;
     if (type == TYPE_QUESTION && all->questions.n + text.n <= QUESTIONS_BYTES_MAX) {
         const struct question_head head = {*from, serial, text.n};

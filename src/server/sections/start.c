@@ -19,18 +19,10 @@ struct fields {
     struct str origin, cursor;
 };
 
-static struct str
-take_word(struct str *text)
-{
-    struct str word = str_cut(*text, 0, str_index(*text, ' '));
-    *text           = str_cut(*text, word.n + 1, text->n);
-    return word;
-}
-
 static bool
 take_hex(struct str *text, uint64_t *number)
 {
-    struct str word = take_word(text);
+    struct str word = str_take_until(text, ' ');
     return word.n == DIGITS_HEX64 && digits_read_hex64(word.p, number);
 }
 
@@ -39,8 +31,8 @@ read_fields(struct str body, struct fields *f)
 {
     if (body.n == 0 || !take_hex(&body, &f->subject) || !take_hex(&body, &f->skipped_stream))
         return false;
-    f->has_rival = str_eq(take_word(&body), STR("1"));
-    f->origin    = take_word(&body);
+    f->has_rival = str_eq(str_take_until(&body, ' '), STR("1"));
+    f->origin    = str_take_until(&body, ' ');
     f->cursor    = body;
     return true;
 }

@@ -6,7 +6,7 @@
  * topics_lsn, which is saved with it.  Without the row, it visits the whole log. */
 #include "store/erase/eraser.h"
 
-#include "base/varint.h"
+#include "base/varint_buf.h"
 
 enum { RUNS_MAX = 64 }; /* the last run takes in all later ones */
 
@@ -29,23 +29,15 @@ eraser_save(struct store *s)
     return sql_run(s->db, s->sql[SQL_META]);
 }
 
-static bool
-take_number(struct str *text, uint64_t *number)
-{
-    size_t n = varint_get(*text, number);
-    *text    = str_cut(*text, n, text->n);
-    return n > 0;
-}
-
 static void
 load_agenda(struct store *s, struct str text)
 {
     struct eraser *x   = s->eraser;
     uint64_t       end = s->lsn / RANGE_LSNS, lsn = s->topics.lsn, first, last;
     x->agenda_version = 0;
-    if (!take_number(&text, &x->agenda_version))
+    if (!varint_take(&text, &x->agenda_version))
         lsn = 0;
-    while (take_number(&text, &first) && take_number(&text, &last))
+    while (varint_take(&text, &first) && varint_take(&text, &last))
         agenda_note_all(&x->log, first, last < end ? last : end, AGENDA_UNSEEN);
     if (lsn < s->lsn)
         agenda_note_all(&x->log, (lsn + 1) / RANGE_LSNS, end, AGENDA_UNSEEN);

@@ -129,14 +129,6 @@ records_read(struct store_reader *r, const struct read *read, struct record_set 
     return c.err;
 }
 
-/* Copies a text, because SQLite's own copy is valid only until the next row. */
-static struct str
-keep_text(struct arena *arena, struct str s)
-{
-    uint8_t *p = arena_take(arena, s.n + 1);
-    return str_copy(&p, s);
-}
-
 struct row_list {
     struct record *at;
     uint32_t       count, cap;
@@ -159,9 +151,9 @@ add_below(struct store_reader *r, struct str prefix, struct row_list *all)
             all->cap = all->cap > 0 ? 2 * all->cap : 16;
             all->at  = mem_resize(all->at, all->cap * sizeof *all->at);
         }
-        it.key                = keep_text(&all->texts, it.key);
-        it.origin             = keep_text(&all->texts, it.origin);
-        it.body               = keep_text(&all->texts, it.body);
+        it.key                = arena_copy(&all->texts, it.key);
+        it.origin             = arena_copy(&all->texts, it.origin);
+        it.body               = arena_copy(&all->texts, it.body);
         all->at[all->count++] = it;
     }
     sqlite3_reset(q);
@@ -175,9 +167,7 @@ records_below(struct store_reader *r, struct str prefixes, struct record_set **o
     enum err        e   = ERR_OK;
     arena_init(&all.texts);
     while (prefixes.n > 0 && e == ERR_OK) {
-        size_t n = str_index(prefixes, '\n');
-        e        = add_below(r, str_cut(prefixes, 0, n), &all);
-        prefixes = str_cut(prefixes, n + 1, prefixes.n);
+        e = add_below(r, str_take_until(&prefixes, '\n'), &all);
     }
     *out = record_set_copy(&(struct record_set){.row = all.at, .rows = all.count});
     mem_free(all.at);

@@ -53,10 +53,7 @@ mqtt_field_get_mark(struct str *from)
 uint64_t
 mqtt_read_id(struct str text)
 {
-    uint64_t id = 0;
-    for (size_t i = 0; i < DIGITS_HEX64 && i < text.n; i++)
-        id = id << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
-    return id;
+    return digits_read_own_hex(str_cut(text, 0, DIGITS_HEX64));
 }
 
 uint64_t
