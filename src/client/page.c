@@ -120,15 +120,6 @@ page_is_empty(const struct page *p)
     return !json_items_next(&messages, &v) && !json_items_next(&gaps, &v);
 }
 
-/* A broker that does not say it means: before all messages. */
-static uint64_t
-gap_place(const struct json_members *gap)
-{
-    const struct json_value *at = json_member(gap, STR("at"));
-    uint64_t                 n;
-    return at && json_u64(at, &n) ? n : 0;
-}
-
 /* Does a message come before the first gap that is left, as far as that was looked at? */
 static bool
 is_later(const struct page *p)
@@ -178,7 +169,7 @@ page_gap(struct page *p, struct hearsay_message *m)
         return ERR_NOTFOUND;
     if (v.kind != JSON_KIND_OBJECT || json_parse(v.raw, &all, &why) != ERR_OK)
         return ERR_PROTO;
-    p->gap_at = gap_place(&all);
+    p->gap_at = json_count(&all, STR("at"));
     if (is_later(p))
         return ERR_NOTFOUND;
     p->gaps   = rest;

@@ -103,6 +103,8 @@ size_t json_escape_bytes(struct str s, size_t at);
 bool json_text_is(const struct json_value *value, struct str text);
 /* A whole number in plain digits, 0..2^53-1; false: anything else. */
 bool json_u64(const struct json_value *value, uint64_t *number);
+/* Returns the value of this key if it is such a number, and otherwise 0. */
+uint64_t json_count(const struct json_members *members, struct str key);
 /* true or false; false: anything else. */
 bool json_bool(const struct json_value *value, bool *flag);
 

@@ -503,6 +503,14 @@ json_u64(const struct json_value *value, uint64_t *number)
     return *number <= STAMP_MAX;
 }
 
+uint64_t
+json_count(const struct json_members *members, struct str key)
+{
+    const struct json_value *value = json_member(members, key);
+    uint64_t                 count = 0;
+    return value && json_u64(value, &count) ? count : 0;
+}
+
 bool
 json_bool(const struct json_value *value, bool *flag)
 {

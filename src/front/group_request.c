@@ -158,15 +158,6 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
     return NULL;
 }
 
-static void
-render_number_member(struct buf *out, const char *name, uint64_t n)
-{
-    render(out, STR(",\""));
-    render(out, str_of(name));
-    render(out, STR("\":"));
-    render_u64(out, n);
-}
-
 void
 group_request_render_group(const struct group *g, struct buf *out)
 {
@@ -177,21 +168,21 @@ group_request_render_group(const struct group *g, struct buf *out)
     render_text(out, group_name(g));
     render(out, STR(",\"topic\":"));
     render_text(out, group_filter(g));
-    render_number_member(out, "lease_ms", o->lease_ms);
-    render_number_member(out, "retry_ms", o->retry_ms);
-    render_number_member(out, "attempts", o->attempts);
-    render_number_member(out, "in_flight", o->in_flight);
-    render_number_member(out, "per_worker", o->per_worker);
-    render_number_member(out, "ordered_by", o->ordered_by);
+    render_count(out, "lease_ms", o->lease_ms);
+    render_count(out, "retry_ms", o->retry_ms);
+    render_count(out, "attempts", o->attempts);
+    render_count(out, "in_flight", o->in_flight);
+    render_count(out, "per_worker", o->per_worker);
+    render_count(out, "ordered_by", o->ordered_by);
     if (group_belongs_to_hook(g))
         render(out, STR(",\"hook\":true"));
     if (!s->known)
         return;
-    render_number_member(out, "backlog", s->backlog);
-    render_number_member(out, "leased", s->leased);
-    render_number_member(out, "wanted", s->waiting);
-    render_number_member(out, "dead", s->dead);
-    render_number_member(out, "removed", s->removed);
+    render_count(out, "backlog", s->backlog);
+    render_count(out, "leased", s->leased);
+    render_count(out, "wanted", s->waiting);
+    render_count(out, "dead", s->dead);
+    render_count(out, "removed", s->removed);
     wall_text((struct wall){s->oldest_ms}, time);
     render(out, STR(",\"oldest\":"));
     if (s->oldest_ms != 0)
@@ -212,14 +203,14 @@ group_request_render_workers(const struct group_workers *workers, struct buf *ou
         render_text(out, str_of(w->name));
         render(out, STR(",\"broker\":"));
         render_text(out, str_of(w->broker));
-        render_number_member(out, "messages", w->messages);
+        render_count(out, "messages", w->messages);
         render(out, STR(",\"since\":"));
         render_text(out, str_of(time));
         render(out, STR("}"));
     }
     render(out, STR("]"));
     if (workers->total > workers->count)
-        render_number_member(out, "more_workers", workers->total - workers->count);
+        render_count(out, "more_workers", workers->total - workers->count);
 }
 
 /* ---- creating and changing a group ---- */
@@ -411,7 +402,7 @@ group_request_render_lease(const struct conn *c, uint64_t group, struct mark m, 
 {
     char token[DIGITS_HEX64];
     digits_hex64(token, group_lease_token(groups_by_id(server_groups(conn_server(c)), group), m));
-    render_number_member(out, "attempt", attempt);
+    render_count(out, "attempt", attempt);
     render(out, STR(",\"lease_token\":\""));
     render(out, (struct str){(const uint8_t *)token, sizeof token});
     render(out, STR("\""));

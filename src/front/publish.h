@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "core/types/types.h"
+#include "core/types/types_record.h"
 
 /* The stored header line with which MQTT subscribers get a message with QoS 0 (mqtt/headers.h). */
 #define QOS_0_HEADER "mqtt: 0\n"
@@ -83,6 +84,14 @@ struct publish_args {
     /* Receives the outcome of the earlier publish after STALE.  May be NULL if there is no key. */
     struct outcome *first;
 };
+
+/* Returns the arguments that publish a record, whose key is in `headers`. */
+static inline struct publish_args
+publish_record_args(struct str headers, struct str body)
+{
+    return (struct publish_args){
+        .topic = STR(RECORD_TOPIC), .headers = headers, .body = body, .keep = true};
+}
 enum { PUBLISH_KEY_BYTES_MAX = 255 };
 
 /* Publishes a message in the name of the connection's user.  `ref` is any number by which the front

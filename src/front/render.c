@@ -50,6 +50,23 @@ render_mark(struct buf *out, struct mark m)
     quoted(out, (struct str){(const uint8_t *)text, mark_text(m, text)});
 }
 
+void
+render_count(struct buf *out, const char *key, uint64_t value)
+{
+    render(out, STR(",\""));
+    render(out, str_of(key));
+    render(out, STR("\":"));
+    render_u64(out, value);
+}
+
+void
+render_time(struct buf *out, const char *key, struct wall time)
+{
+    char text[WALL_TEXT_BYTES];
+    wall_text(time, text);
+    buf_sayf(out, ",\"%s\":\"%s\"", key, text);
+}
+
 /* `name` is `,"body` or `,"message`. */
 static void
 body(struct buf *out, struct str name, struct str bytes)
@@ -261,8 +278,8 @@ render_gap_delivery(struct buf *out, const struct entry *gap, struct str cursor)
     render(out, STR("}\n"));
 }
 
-static void
-ref_and_end(struct buf *out, struct str ref)
+void
+render_end(struct buf *out, struct str ref)
 {
     if (ref.n > 0) {
         render(out, STR(",\"ref\":"));
@@ -284,7 +301,7 @@ render_ack(struct buf *out, struct mark m, uint64_t lamport, enum causal causal,
     render(out, STR(",\"lamport_timestamp\":"));
     render_u64(out, lamport);
     render(out, text[causal]);
-    ref_and_end(out, ref);
+    render_end(out, ref);
 }
 
 void
@@ -292,14 +309,14 @@ render_subscribed(struct buf *out, struct str cursor, struct str ref)
 {
     render(out, STR("{\"type\":\"subscribed\",\"cursor\":"));
     quoted(out, cursor);
-    ref_and_end(out, ref);
+    render_end(out, ref);
 }
 
 void
 render_ok(struct buf *out, struct str ref)
 {
     render(out, STR("{\"type\":\"ok\""));
-    ref_and_end(out, ref);
+    render_end(out, ref);
 }
 
 void
@@ -311,7 +328,7 @@ render_error(struct buf *out, struct str error, struct mark m, struct str ref)
         render(out, STR(",\"id\":"));
         render_mark(out, m);
     }
-    ref_and_end(out, ref);
+    render_end(out, ref);
 }
 
 static inline void
@@ -339,7 +356,7 @@ render_full_ack(struct buf *out, const struct receipt *r, enum causal causal, st
     render_duplicate_and_due(out, r);
     if (r->fewer)
         render(out, STR(",\"status\":202"));
-    ref_and_end(out, ref);
+    render_end(out, ref);
 }
 
 void

@@ -24,6 +24,11 @@ void render_text(struct buf *out, struct str s);
 /* 16 hex digits with quotes: random 64-bit numbers. */
 void render_hex(struct buf *out, uint64_t value);
 void render_mark(struct buf *out, struct mark m);
+/* These two append `,"key":value` to an object that has begun. */
+void render_count(struct buf *out, const char *key, uint64_t value);
+void render_time(struct buf *out, const char *key, struct wall time);
+/* Ends an answer on a JSON socket, with the key "ref" unless `ref` is empty. */
+void render_end(struct buf *out, struct str ref);
 
 /* The same as the next one but for the body, which belongs at *at. */
 void render_message_around(struct buf *out, const struct entry *e, struct str cursor, size_t *at);

@@ -7,12 +7,6 @@
 
 enum { LOSS_S = 3600 }; /* a lost reading is a fault for this long */
 
-static void
-render_count(struct buf *out, const char *key, uint64_t value)
-{
-    buf_sayf(out, ",\"%s\":%llu", key, (unsigned long long)value);
-}
-
 void
 history_render_status(const struct server *s, struct buf *out)
 {

@@ -43,8 +43,7 @@ delete_if_covered(void *ctx, const struct record *r)
         (delay_ms > 0 && age_ms < (int64_t)delay_ms) || !may_publish(u))
         return;
     snprintf(line, sizeof line, RECORD_LINE "%.*s\n", STR_ARG(r->key));
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = str_of(line), .keep = true};
+    const struct publish_args args = publish_record_args(str_of(line), (struct str){0});
     if (server_publish_own(s, &args) != ERR_OK)
         u->budget = 0;
 }

@@ -49,12 +49,6 @@ render_time_or_null(struct buf *out, const char *key, struct wall time, bool is_
     render_text_or_null(out, key, is_known ? str_of(text) : STR(""));
 }
 
-static void
-render_count(struct buf *out, const char *key, uint64_t count)
-{
-    buf_sayf(out, ",\"%s\":%llu", key, (unsigned long long)count);
-}
-
 void
 connector_render(struct buf *out, const struct connector_report *r, struct str runner)
 {

@@ -97,7 +97,7 @@ on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *pa
         render_text(&body, next);
     }
     render(&body, STR("}\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&body)});
+    http_reply_json(c, h, buf_str(&body));
     buf_fini(&body);
 }
 

@@ -39,8 +39,7 @@ send_result(struct conn *c, int status, const char *problem)
     }
     buf_reset(&h->text);
     buf_sayf(&h->text, "{\"status\":%d}\n", status);
-    http_reply(c, h,
-               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    http_reply_json(c, h, buf_str(&h->text));
 }
 
 enum err

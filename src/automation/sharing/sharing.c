@@ -284,10 +284,7 @@ server_change_section(struct conn *c, const struct section_change *change, uint6
     char headers[RECORD_KEY_BYTES_MAX];
     snprintf(headers, sizeof headers, RECORD_LINE SHARED_RECORDS "%016llx\n",
              (unsigned long long)shared_id(change->kind, change->name));
-    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
-                                      .headers = str_of(headers),
-                                      .body    = buf_str(&change->record),
-                                      .keep    = true};
+    const struct publish_args args = publish_record_args(str_of(headers), buf_str(&change->record));
     enum err                  e    = server_publish(c, &args, ref);
     if (e != ERR_OK)
         return e;

@@ -211,8 +211,11 @@ struct http_said {
 
 /* End a solo call with its answer. */
 void http_reply(struct conn *c, struct http_conn *h, const struct http_said *said);
+void http_reply_json(struct conn *c, struct http_conn *h, struct str body); /* with status 200 */
 void http_reply_problem(struct conn *c, struct http_conn *h, uint16_t status, const char *code,
                         const char *detail);
+/* Answers with 400 and the code bad_parameter, and returns false. */
+bool http_refuse_parameter(struct conn *c, const char *detail);
 /* `extra` may be NULL. */
 void http_reply_problem_with(struct conn *c, struct http_conn *h, const struct http_problem *p,
                              const struct http_header *extra);

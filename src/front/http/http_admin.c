@@ -225,7 +225,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         render(out, v.engine);
     }
     render(out, STR("}\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
 
@@ -246,9 +246,7 @@ http_forget(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     }
     enum err e = server_forget(s, &addr);
     if (e == ERR_OK)
-        http_reply(c, h,
-                   &(struct http_said){
-                       .status = 200, .type = HTTP_JSON, .body = STR("{\"forgotten\":true}\n")});
+        http_reply_json(c, h, STR("{\"forgotten\":true}\n"));
     else if (e == ERR_NOTFOUND)
         http_reply_problem(c, h, 404, "not_found", "no such member: see /cluster");
     else
@@ -381,7 +379,7 @@ http_rates(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 
     buf_reset(out);
     server_render_rates(conn_server(c), out);
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
 

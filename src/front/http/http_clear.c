@@ -81,8 +81,7 @@ continue_job(struct conn *c, struct http_conn *h)
     if (problem.status != 0)
         http_reply_problem_with(c, h, &problem, NULL);
     else
-        http_reply(
-            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+        http_reply_json(c, h, buf_str(&h->text));
 }
 
 static void

@@ -7,8 +7,7 @@
 static void
 send_text(struct conn *c, struct http_conn *h)
 {
-    http_reply(c, h,
-               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    http_reply_json(c, h, buf_str(&h->text));
 }
 
 enum err

@@ -121,7 +121,7 @@ http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                  id);
     }
     render(out, STR("}\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
 
@@ -129,9 +129,7 @@ static void
 reply_to_cancel(struct conn *c, struct http_conn *h, enum err err)
 {
     if (err == ERR_OK) {
-        http_reply(c, h,
-                   &(struct http_said){
-                       .status = 200, .type = HTTP_JSON, .body = STR("{\"cancelled\":true}\n")});
+        http_reply_json(c, h, STR("{\"cancelled\":true}\n"));
     } else if (err == ERR_NOTFOUND) {
         http_reply_problem(c, h, 404, "not_found",
                            "no delayed message with this id waits: 'hearsay delayed' lists them");

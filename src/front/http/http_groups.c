@@ -228,7 +228,7 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         any = true;
     }
     render(out, STR("]}\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
 

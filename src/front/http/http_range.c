@@ -36,13 +36,6 @@ struct range_page {
     struct large_body_insert large; /* the content of the last message, if that is large */
 };
 
-static bool
-refuse_parameter(struct conn *c, const char *detail)
-{
-    http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
-    return false;
-}
-
 /* ---- shared with series ---- */
 
 bool
@@ -67,9 +60,9 @@ http_range_read_times(struct conn *c, struct str since, struct str until, struct
     range->since = RANGE_NO_SINCE;
     range->until = RANGE_NO_UNTIL;
     if (since.p && !http_time_parse(since, now, &range->since))
-        return refuse_parameter(c, "since must be " HTTP_TIME_FORMS);
+        return http_refuse_parameter(c, "since must be " HTTP_TIME_FORMS);
     if (until.p && !http_time_parse(until, now, &range->until))
-        return refuse_parameter(c, "until must be " HTTP_TIME_FORMS);
+        return http_refuse_parameter(c, "until must be " HTTP_TIME_FORMS);
     if (range->since.ms <= range->until.ms)
         return true;
     wall_text(range->until, earlier);
@@ -77,7 +70,7 @@ http_range_read_times(struct conn *c, struct str since, struct str until, struct
     snprintf(detail, sizeof detail,
              "until lies before since (a duration counts back from now): try since=%s&until=%s",
              earlier, later);
-    return refuse_parameter(c, detail);
+    return http_refuse_parameter(c, detail);
 }
 
 bool
@@ -234,7 +227,7 @@ read_token(struct conn *c, struct str token, struct range_page *p, struct vector
     if (!read_token_number(&token, TIME_MS_MAX, &now_ms) ||
         !read_token_number(&token, RANGE_LAST_MAX, &left) ||
         cursor_decode(token, h->tag, position, &stamp, &why) != ERR_OK)
-        return refuse_parameter(c, "page must be the `next` of the previous answer");
+        return http_refuse_parameter(c, "page must be the `next` of the previous answer");
     p->now.ms = (int64_t)now_ms;
     p->left   = (uint32_t)left;
     return true;

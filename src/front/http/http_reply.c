@@ -250,6 +250,12 @@ http_reply(struct conn *c, struct http_conn *h, const struct http_said *said)
 }
 
 void
+http_reply_json(struct conn *c, struct http_conn *h, struct str body)
+{
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = body});
+}
+
+void
 http_reply_stream_head(struct conn *c, struct http_conn *h, struct str type)
 {
     http_write_stream_head(c, &h->as, type);
@@ -277,6 +283,13 @@ http_reply_problem(struct conn *c, struct http_conn *h, uint16_t status, const c
                    const char *detail)
 {
     http_reply_problem_with(c, h, &(struct http_problem){status, code, detail}, NULL);
+}
+
+bool
+http_refuse_parameter(struct conn *c, const char *detail)
+{
+    http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
+    return false;
 }
 
 struct str

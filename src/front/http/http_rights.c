@@ -35,7 +35,6 @@ http_rights(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (conn_is_viewer(c))
         render(&h->text, STR(",\"viewer\":true"));
     render(&h->text, STR("}\n"));
-    http_reply(c, h,
-               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    http_reply_json(c, h, buf_str(&h->text));
     return ERR_OK;
 }

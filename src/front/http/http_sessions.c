@@ -166,7 +166,7 @@ send_answer(struct conn *c, const struct inquiry *q, const struct inquired_broke
         render(out, STR("]"));
     }
     render(out, STR("}\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
 }
 
 /* ---- GET /sessions ---- */

@@ -51,7 +51,7 @@ send_sizes(struct conn *c, const struct topic_sizes *sizes)
         render(out, STR(",\"estimated\":true"));
     render_sums(out, sizes->messages, sizes->bytes);
     render(out, STR("\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
 }
 
 enum err

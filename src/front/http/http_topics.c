@@ -160,8 +160,7 @@ finish_list(struct conn *c, struct http_conn *h, uint32_t total)
     if (streams)
         http_stream_end(c, h);
     else
-        http_reply(
-            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+        http_reply_json(c, h, buf_str(&h->text));
 }
 
 static void

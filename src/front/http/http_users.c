@@ -27,7 +27,7 @@ http_users(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (warning)
         render_text(out, str_of(warning));
     render(out, STR("]}\n"));
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
 
@@ -86,7 +86,7 @@ http_user_check(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     render_text(out, buf_str(&reason));
     render(out, STR("}\n"));
     buf_fini(&reason);
-    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
 
@@ -172,10 +172,7 @@ http_users_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
         reply_refusal(c, h, o->err, NULL);
     } else if (h->user_answers == 0) {
         h->user_waits = false;
-        http_reply(c, h,
-                   &(struct http_said){.status = 200,
-                                       .type   = HTTP_JSON,
-                                       .body   = h->user_removed ? STR("{\"removed\":true}\n")
-                                                                 : STR("{\"changed\":true}\n")});
+        http_reply_json(
+            c, h, h->user_removed ? STR("{\"removed\":true}\n") : STR("{\"changed\":true}\n"));
     }
 }

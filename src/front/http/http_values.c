@@ -49,8 +49,7 @@ send_answer(struct conn *c, struct http_conn *h)
     render(&h->text, buf_str(&v->retained));
     render(&h->text, STR("]}\n"));
     if (err == ERR_OK)
-        http_reply(
-            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+        http_reply_json(c, h, buf_str(&h->text));
     else if (err == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else

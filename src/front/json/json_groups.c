@@ -96,16 +96,6 @@ read_group_request(const struct json_members *m, struct buf *room, struct group_
 /* ---- answers ---- */
 
 static void
-render_end(struct buf *out, struct str ref)
-{
-    if (ref.n > 0) {
-        render(out, STR(",\"ref\":"));
-        render(out, ref);
-    }
-    render(out, STR("}\n"));
-}
-
-static void
 render_refusal(struct buf *out, const struct group_refusal *w, struct str ref)
 {
     render(out, STR("{\"type\":\"error\",\"code\":"));

@@ -23,13 +23,6 @@
 #define TIME_MS_MAX INT64_C(253402214400000)
 
 bool
-http_correction_refuse(struct conn *c, const char *detail)
-{
-    http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
-    return false;
-}
-
-bool
 http_correction_admit(struct conn *c)
 {
     struct http_problem p     = http_feature_problem(conn_server(c), FEATURE_CORRECTIONS);
@@ -46,7 +39,7 @@ http_correction_parse_time(struct conn *c, struct str text, struct wall *time)
 {
     return (http_time_parse(text, server_wall(conn_server(c)), time) && time->ms >= TIME_MS_MIN &&
             time->ms <= TIME_MS_MAX) ||
-           http_correction_refuse(c, "a time cannot be read: give " HTTP_TIME_FORMS);
+           http_refuse_parameter(c, "a time cannot be read: give " HTTP_TIME_FORMS);
 }
 
 /* ---- reading a topic ---- */
@@ -158,7 +151,7 @@ http_correction_spell(struct conn *c, struct correction_read *r, struct str topi
                    : ERR_REFUSED;
     }
     if (s->exists[0] && s->exists[1]) {
-        http_correction_refuse(c, CORRECTION_AMBIGUOUS);
+        http_refuse_parameter(c, CORRECTION_AMBIGUOUS);
         return ERR_REFUSED;
     }
     /* Meters have fields such as "A+", and hardly any name ends with a space. */
@@ -292,25 +285,24 @@ read_removal(struct conn *c, const struct http_ask *ask, struct removal *removal
     r->kind       = DELETE_READINGS;
     r->is_dry_run = a.value[DRY_RUN].number;
     if (ask->body.n > 0)
-        return http_correction_refuse(
-            c, "this request takes no body: put its parameters into the URL");
+        return http_refuse_parameter(c,
+                                     "this request takes no body: put its parameters into the URL");
     if (http_read_filter(ask->param, room, &topic).status != 0 || topic_problem(topic))
-        return http_correction_refuse(
+        return http_refuse_parameter(
             c, "readings are removed from one topic at a time: name it without wildcards");
     if (field.n > FIELD_PATH_BYTES_MAX || !utf8_is_valid(field) || str_index(field, '\0') < field.n)
-        return http_correction_refuse(
+        return http_refuse_parameter(
             c, "field must be a path of at most 256 bytes, such as ENERGY.Power");
     if (!a.value[SINCE].text.p || !a.value[UNTIL].text.p)
-        return http_correction_refuse(c,
-                                      "give the span of the readings, with both since and until");
+        return http_refuse_parameter(c, "give the span of the readings, with both since and until");
     r->filter                = str_copy(&text, topic);
     r->field                 = str_copy(&text, field);
     removal->spelling.spaced = str_copy(&text, a.value[FIELD].spaced);
     return http_correction_parse_time(c, a.value[SINCE].text, &r->since) &&
            http_correction_parse_time(c, a.value[UNTIL].text, &r->before) &&
            (r->since.ms < r->before.ms ||
-            http_correction_refuse(c, "the span ends before it begins, or is empty: until must be "
-                                      "later than since (a duration counts back from now)"));
+            http_refuse_parameter(c, "the span ends before it begins, or is empty: until must be "
+                                     "later than since (a duration counts back from now)"));
 }
 
 enum err

@@ -55,7 +55,6 @@ enum err http_correction_spell(struct conn *c, struct correction_read *r, struct
 bool http_correction_admit(struct conn *c);
 /* Parses the value of a time parameter. */
 bool http_correction_parse_time(struct conn *c, struct str text, struct wall *time);
-bool http_correction_refuse(struct conn *c, const char *detail);
 /* Empties the set, and begins to fill it with at most this many steps. */
 bool http_correction_read(struct conn *c, struct correction_read *r, struct str topic,
                           struct span times, int64_t step_count);

@@ -65,8 +65,7 @@ send_answer(struct conn *c, struct http_conn *h, enum err err)
 {
     render(&h->text, STR("}\n"));
     if (err == ERR_OK) {
-        http_reply(
-            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+        http_reply_json(c, h, buf_str(&h->text));
     } else if (err == ERR_BUSY) {
         http_reply_problem(c, h, 503, "too_many",
                            "the log is busy, so nothing was changed: try again");
@@ -236,7 +235,7 @@ read_name(struct conn *c, const struct http_value *v, uint8_t *room, struct seri
           struct str *spaced)
 {
     if (!v->text.p)
-        return http_correction_refuse(
+        return http_refuse_parameter(
             c, "a name is missing: a rename needs from and to, and its undoing needs from");
     const struct str text = {room, str_cut(v->text, 0, NAME_BYTES_MAX + 1).n};
     memcpy(room, v->text.p, text.n);
@@ -248,7 +247,7 @@ read_name(struct conn *c, const struct http_value *v, uint8_t *room, struct seri
     room += text.n;
     if (!wrong && v->spaced.p && !str_eq(text, v->spaced))
         *spaced = str_copy(&room, str_cut(v->spaced, end + 1, text.n));
-    return !wrong || http_correction_refuse(c, wrong);
+    return !wrong || http_refuse_parameter(c, wrong);
 }
 
 static bool
@@ -257,7 +256,7 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
     struct http_arguments a;
     struct wall           at = {r->rename.made.ms + 1};
     if (ask->body.n > HTTP_HEAD_BYTES_MAX)
-        return http_correction_refuse(c, "the body is too long: send a form with from and to");
+        return http_refuse_parameter(c, "the body is too long: send a form with from and to");
     if (http_form_of(ask).n < ask->body.n) {
         http_reply_problem(c, conn_state(c), 415, "unsupported_type",
                            "this request takes no JSON or multipart body: put from, to and at into "
@@ -270,8 +269,8 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
         (a.value[AT].text.p && !http_correction_parse_time(c, a.value[AT].text, &at)))
         return false;
     if (!r->rename.from.field.p != !r->rename.to.field.p)
-        return http_correction_refuse(c, "give two topics, or two names of the form TOPIC#FIELD; "
-                                         "'TOPIC#' means a body that is a plain value");
+        return http_refuse_parameter(c, "give two topics, or two names of the form TOPIC#FIELD; "
+                                        "'TOPIC#' means a body that is a plain value");
     r->rename.until_ms = at.ms;
     r->has_time        = a.value[AT].text.p;
     return continue_rename(c, r);
@@ -307,7 +306,7 @@ http_rename_undo(struct conn *c, struct http_conn *h, const struct http_ask *ask
     spaced.topic              = undone.from.topic;
     if (spaced.field.p && renames_find(all, spaced)) {
         if (renames_find(all, undone.from)) {
-            http_correction_refuse(c, CORRECTION_AMBIGUOUS);
+            http_refuse_parameter(c, CORRECTION_AMBIGUOUS);
             return ERR_OK;
         }
         undone.from = spaced;

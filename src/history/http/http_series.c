@@ -115,9 +115,9 @@ refuse_size(struct conn *c, struct series_request *r)
 {
     char detail[DETAIL_BYTES_MAX];
     if (r->figures && r->figures->set.outcome != SERIES_OK) {
-        http_reply_problem(c, conn_state(c), 400, "bad_parameter",
-                           "these figures need too much memory: choose fewer topics or a shorter "
-                           "range, and ask only meters for their increase");
+        http_refuse_parameter(
+            c, "these figures need too much memory: choose fewer topics or a shorter "
+               "range, and ask only meters for their increase");
         return;
     }
     if (r->set.outcome == SERIES_TOO_MANY_POINTS || r->set.topic_count == 0) {
@@ -126,7 +126,7 @@ refuse_size(struct conn *c, struct series_request *r)
             "the topics have more than %d points together: choose fewer topics, or try step=%s",
             SERIES_POINTS_MAX,
             choose_step(r, SERIES_POINTS_MAX / SERIES_TOPICS_MAX / r->set.field_count).text);
-        http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
+        http_refuse_parameter(c, detail);
         return;
     }
     buf_reset(&r->body);
@@ -325,9 +325,8 @@ read_fields(struct conn *c, const struct http_value *v, struct series_request *r
         if (has_field(set, path->text))
             continue;
         if (set->field_count == SERIES_FIELDS_MAX)
-            return refuse_request(
-                c, "bad_parameter",
-                "a request takes at most 16 fields: ask for the others in a second one");
+            return http_refuse_parameter(
+                c, "a request takes at most 16 fields: ask for the others in a second one");
         r->spaced[set->field_count]    = str_copy(&text, path->spaced);
         set->field[set->field_count++] = str_copy(&text, path->text);
     }
@@ -358,8 +357,8 @@ read_format(struct conn *c, const struct http_ask *ask, const struct http_value 
                        ? find_name(v[VALUE].text, series_value_names, SERIES_VALUES)
                        : VALUE_MEAN;
     if (value == SERIES_VALUES)
-        return refuse_request(
-            c, "bad_parameter",
+        return http_refuse_parameter(
+            c,
             "value must be mean, min, max, last, count or sum, or average, increase or integral");
     w->format = format;
     w->value  = (enum series_value)value;
@@ -383,21 +382,19 @@ read_figures(struct conn *c, const struct http_value *v, struct series_request *
             }
             size_t value = find_name(name, series_value_names, SERIES_VALUES);
             if (value < VALUE_AVERAGE || value == SERIES_VALUES)
-                return refuse_request(
-                    c, "bad_parameter",
-                    "with takes average, increase, integral and total, separated by commas");
+                return http_refuse_parameter(
+                    c, "with takes average, increase, integral and total, separated by commas");
             count += !w->with[value];
             w->with[value] = true;
             w->value       = v[VALUE].text.p ? w->value : (enum series_value)value;
         }
     }
     if (w->format == SERIES_COLUMNS && count > 1 && !v[VALUE].text.p)
-        return refuse_request(
-            c, "bad_parameter",
-            "columns show one figure: choose it with value=average, or use format=csv");
+        return http_refuse_parameter(
+            c, "columns show one figure: choose it with value=average, or use format=csv");
     if (w->with_total && (w->format == SERIES_COLUMNS ? w->value < VALUE_AVERAGE : count == 0))
-        return refuse_request(c, "bad_parameter",
-                              "total needs a figure to show: average, increase or integral");
+        return http_refuse_parameter(c,
+                                     "total needs a figure to show: average, increase or integral");
     if (count == 0)
         return true;
     begin_figures(c, r);
@@ -428,9 +425,8 @@ read_step(struct conn *c, const struct http_value *v, struct series_request *r)
     struct grid *grid = &r->set.grid;
     grid->step_ms     = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
     if (v[STEP].text.p && !parse_step(v[STEP].text, grid))
-        return refuse_request(
-            c, "bad_parameter",
-            "step must be a duration such as 10s, 5m or 1d, or months such as 1mo");
+        return http_refuse_parameter(
+            c, "step must be a duration such as 10s, 5m or 1d, or months such as 1mo");
     int64_t points =
         time_index(r->until.ms - 1, grid->step_ms) - time_index(r->since.ms, grid->step_ms) + 1;
     if (points <= POINTS_MAX)
@@ -438,7 +434,7 @@ read_step(struct conn *c, const struct http_value *v, struct series_request *r)
     snprintf(detail, sizeof detail,
              "this step gives %lld points, and the limit is %d: shorten the range, or try step=%s",
              (long long)points, POINTS_MAX, choose_step(r, POINTS_MAX).text);
-    return refuse_request(c, "bad_parameter", detail);
+    return http_refuse_parameter(c, detail);
 }
 
 /* A day, or a time without an offset, belongs to the request's zone if it has one. */
@@ -450,9 +446,9 @@ read_times(struct conn *c, const struct http_value *v, struct series_request *r,
     struct zone *zone = r->set.grid.zone = v[ZONE].text.p ? zone_open(v[ZONE].text) : NULL;
     char         since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
     if (v[ZONE].text.p && !zone)
-        return refuse_request(c, "bad_parameter",
-                              "tz must be a time zone such as Europe/Berlin, UTC or +05:30; for "
-                              "names, the broker's system needs the package tzdata");
+        return http_refuse_parameter(
+            c, "tz must be a time zone such as Europe/Berlin, UTC or +05:30; for "
+               "names, the broker's system needs the package tzdata");
     if (!http_range_read_times(c, zone_fix_time(zone, v[SINCE].text, now, since),
                                zone_fix_time(zone, v[UNTIL].text, now, until), now, range))
         return false;

@@ -92,14 +92,6 @@ struct series_list {
     uint32_t             count;
 };
 
-static void
-render_time(struct buf *out, const char *key, int64_t ms)
-{
-    char text[WALL_TEXT_BYTES];
-    wall_text((struct wall){ms}, text);
-    buf_sayf(out, ",\"%s\":\"%s\"", key, text);
-}
-
 static bool
 add_series(struct series_lister *lister, struct str topic, struct str field, struct span days)
 {
@@ -115,8 +107,8 @@ add_series(struct series_lister *lister, struct str topic, struct str field, str
     render_text(&l->body, topic);
     render(&l->body, STR(",\"field\":"));
     render_text(&l->body, field);
-    render_time(&l->body, "since", days.from);
-    render_time(&l->body, "until", days.until);
+    render_time(&l->body, "since", (struct wall){days.from});
+    render_time(&l->body, "until", (struct wall){days.until});
     render(&l->body, STR("}"));
     return true;
 }
@@ -180,8 +172,8 @@ on_exported(struct conn *c, const struct export_result *result)
     }
     buf_sayf(&body, "],\"state\":\"%s\"", state);
     if (!span_is_empty(result->bare)) {
-        render_time(&body, "bare_since", result->bare.from);
-        render_time(&body, "bare_until", result->bare.until);
+        render_time(&body, "bare_since", (struct wall){result->bare.from});
+        render_time(&body, "bare_until", (struct wall){result->bare.until});
     }
     if (result->bookmark.n > 0) {
         render(&body, STR(",\"next\":\""));

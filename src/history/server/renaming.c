@@ -142,9 +142,8 @@ server_rename(struct conn *c, const struct rename *r, uint64_t ref)
         series_name_write(r->to, &body);
         buf_sayf(&body, "\n%s", until);
     }
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = str_of(line), .body = buf_str(&body), .keep = true};
-    enum err e = server_publish(c, &args, ref);
+    const struct publish_args args = publish_record_args(str_of(line), buf_str(&body));
+    enum err                  e    = server_publish(c, &args, ref);
     if (e == ERR_OK)
         tracef(TRACE_INFO, "%.*s %s a rename with the record %s", STR_ARG(user),
                r->to.topic.n > 0 ? "makes" : "undoes", key);

@@ -103,10 +103,7 @@ publish_member(struct conn *c, const struct user *u, int member, uint64_t ref)
         buf_append(&line, user_member_word((enum user_member)member));
     }
     buf_append(&line, STR("\n"));
-    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
-                                      .headers = buf_str(&line),
-                                      .body    = buf_str(&body),
-                                      .keep    = true};
+    const struct publish_args args = publish_record_args(buf_str(&line), buf_str(&body));
     enum err                  e    = server_publish(c, &args, ref);
     buf_fini(&line);
     buf_fini(&body);
@@ -121,9 +118,8 @@ publish_removal(struct conn *c, uint64_t id, uint64_t ref)
     buf_init(&line, 0);
     user_key(id, key);
     buf_sayf(&line, RECORD_ENDS_LINE "%s\n", key);
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = buf_str(&line), .keep = true};
-    enum err e = server_publish(c, &args, ref);
+    const struct publish_args args = publish_record_args(buf_str(&line), (struct str){0});
+    enum err                  e    = server_publish(c, &args, ref);
     buf_fini(&line);
     return e;
 }

@@ -402,8 +402,7 @@ server_cancel_delayed(struct conn *c, struct mark id, uint64_t ref)
         return ERR_STALE;
     format_key(d->id, key);
     snprintf(line, sizeof line, RECORD_LINE "%s\n", key);
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = str_of(line), .keep = true};
+    const struct publish_args args = publish_record_args(str_of(line), (struct str){0});
     return server_publish(c, &args, ref);
 }
 
@@ -449,8 +448,7 @@ delete_record(struct delays *all, struct delay *d)
     buf_init(&line, 0);
     format_key(d->id, key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = buf_str(&line), .keep = true};
+    const struct publish_args args = publish_record_args(buf_str(&line), (struct str){0});
     /* after FULL, a timeout starts over */
     if (server_publish_own(all->server, &args) != ERR_BUSY) {
         enter(all, d, DELAY_DELETING);

@@ -140,10 +140,7 @@ write_owner(struct server *s, struct str group, uint64_t user)
     buf_init(&headers, 0);
     buf_init(&body, 0);
     groups_write_owner(server_groups(s), group, user, &headers, &body);
-    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
-                                      .headers = buf_str(&headers),
-                                      .body    = buf_str(&body),
-                                      .keep    = true};
+    const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
     enum err                  e    = server_publish_own(s, &args);
     buf_fini(&headers);
     buf_fini(&body);
@@ -181,10 +178,7 @@ write_definition(struct server *s, struct conn *c, const struct group_definition
     buf_init(&headers, 0);
     buf_init(&body, 0);
     groups_define(server_groups(s), made, &headers, &body);
-    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
-                                      .headers = buf_str(&headers),
-                                      .body    = buf_str(&body),
-                                      .keep    = true};
+    const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
     enum err                  e = c ? server_publish(c, &args, ref) : server_publish_own(s, &args);
     buf_fini(&headers);
     buf_fini(&body);

@@ -79,9 +79,8 @@ delete_record(struct server *s, struct str key)
     struct buf line;
     buf_init(&line, 0);
     buf_sayf(&line, RECORD_LINE "%.*s\n", STR_ARG(key));
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = buf_str(&line), .keep = true};
-    enum err e = server_publish_own(s, &args);
+    const struct publish_args args = publish_record_args(buf_str(&line), (struct str){0});
+    enum err                  e    = server_publish_own(s, &args);
     buf_fini(&line);
     return e;
 }

@@ -368,8 +368,7 @@ http_openapi(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     (void)ask;
     buf_init(&document, 0);
     write_document(c, &document);
-    http_reply(c, h,
-               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&document)});
+    http_reply_json(c, h, buf_str(&document));
     buf_fini(&document);
     return ERR_OK;
 }

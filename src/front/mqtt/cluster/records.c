@@ -73,9 +73,8 @@ mqtt_records_find_session(const struct mqtt_server *mqtt, struct str key)
 bool
 mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str body)
 {
-    const struct publish_args args = {
-        .topic = STR(RECORD_TOPIC), .headers = headers, .body = body, .keep = true};
-    mqtt->records->last_err = server_publish_own(mqtt->server, &args);
+    const struct publish_args args = publish_record_args(headers, body);
+    mqtt->records->last_err        = server_publish_own(mqtt->server, &args);
     return mqtt->records->last_err == ERR_OK;
 }
 

@@ -366,8 +366,8 @@ static enum err
 queue_barrier(struct conn *c, struct mqtt_conn *m)
 {
     struct queued_ack         barrier = {.type = MQTT_WILL, .wait = ACK_WAITS_FOR_COPIES};
-    const struct publish_args args    = {
-           .topic = STR(RECORD_TOPIC), .headers = STR(RECORD_LINE "mqtt-acks\n"), .keep = true};
+    const struct publish_args args =
+        publish_record_args(STR(RECORD_LINE "mqtt-acks\n"), (struct str){0});
     if (!server_may_promise(conn_server(c))) /* a release without records would deliver it */
         return ERR_OK;
     enum err e = mqtt_copies_are_possible(c) ? server_publish(c, &args, m->ack_next) : ERR_REFUSED;

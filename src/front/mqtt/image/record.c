@@ -8,12 +8,6 @@
 #include "front/users.h"
 
 static void
-put_number(struct buf *out, const char *name, uint64_t n)
-{
-    buf_sayf(out, ",\"%s\":%llu", name, (unsigned long long)n);
-}
-
-static void
 put_flag(struct buf *out, const char *name, bool is_set)
 {
     if (is_set)
@@ -30,9 +24,8 @@ put_plain(struct buf *out, const char *name, struct str text)
 static uint32_t
 get_number(const struct json_members *m, const char *name)
 {
-    const struct json_value *v = json_member(m, str_of(name));
-    uint64_t                 n = 0;
-    return v && json_u64(v, &n) && n <= UINT32_MAX ? (uint32_t)n : 0;
+    uint64_t n = json_count(m, str_of(name));
+    return n <= UINT32_MAX ? (uint32_t)n : 0;
 }
 
 /* Returns `flag` if the member is true, and otherwise 0. */
@@ -58,13 +51,13 @@ image_put_record(struct buf *out, const struct session_image *image)
 {
     render(out, STR("{\"client\":"));
     render_text(out, image->client);
-    put_number(out, "expiry", image->expiry_s);
+    render_count(out, "expiry", image->expiry_s);
     if (image->owner.bytes > 0) {
         render(out, STR(",\"user\":"));
         render_text(out, mqtt_owner_name(&image->owner));
     }
     if (image->flags & SESSION_MOVED)
-        put_number(out, "stamp", image->stamp);
+        render_count(out, "stamp", image->stamp);
     put_flag(out, "forked", image->flags & SESSION_FORKED);
     if (image->cursor.p) {
         put_plain(out, "cursor", image->cursor);
@@ -108,14 +101,14 @@ image_put_subscription_record(struct buf *out, const struct image_subscription *
 {
     render(out, STR("{\"filter\":"));
     render_text(out, w->filter);
-    put_number(out, "qos", w->flags & FILTER_QOS);
+    render_count(out, "qos", w->flags & FILTER_QOS);
     put_flag(out, "no_local", w->flags & FILTER_NO_LOCAL);
     put_flag(out, "retain_as_published", w->flags & FILTER_RETAIN_AS_PUBLISHED);
     put_flag(out, "refuses_retained", w->flags & FILTER_REFUSES_RETAINED);
     if (w->id > 0)
-        put_number(out, "id", w->id);
+        render_count(out, "id", w->id);
     if (w->history_last > 0)
-        put_number(out, "last", w->history_last);
+        render_count(out, "last", w->history_last);
     if (w->history.n > 0)
         put_plain(out, "from", w->history);
     render(out, STR("}"));

@@ -285,14 +285,6 @@ mqtt_membership_tick(struct mqtt_share *s)
 
 /* ---- receiving records ---- */
 
-static uint64_t
-number_of(const struct json_members *m, struct str name)
-{
-    const struct json_value *v = json_member(m, name);
-    uint64_t                 n = 0;
-    return v && json_u64(v, &n) ? n : 0;
-}
-
 static void
 read_finished(const struct server *s, const struct json_members *m, struct vector *finished)
 {
@@ -325,8 +317,8 @@ apply_record(struct mqtt_share *s, uint64_t broker, const struct record *r,
     if (!is_progress) {
         known->stamp    = r->lamport;
         known->mark     = r->mark;
-        known->members  = (uint32_t)number_of(m, STR("members"));
-        known->sessions = (uint32_t)number_of(m, STR("sessions"));
+        known->members  = (uint32_t)json_count(m, STR("members"));
+        known->sessions = (uint32_t)json_count(m, STR("sessions"));
         known->is_older = !json_member(m, STR("claims"));
     }
     mqtt_membership_apply_older(s);
