@@ -31,12 +31,6 @@ warn_of_strangers(void)
     buf_fini(&names);
 }
 
-static char *
-get_only_home(const char *name)
-{
-    return strcmp(name, "HOME") == 0 ? getenv(name) : NULL;
-}
-
 static bool
 find_log(const char *folder, struct stat *found)
 {
@@ -56,7 +50,7 @@ warn_of_unused_data(const struct config *c)
     struct stat   named, used;
     if (c->config[0] == '\0' || c->given.data.source <= CONFIG_BY_FILE)
         return;
-    if (config_load(&file, 3, argv, get_only_home, &problem) == CONFIG_RUN &&
+    if (config_load(&file, 3, argv, config_getenv_home_only, &problem) == CONFIG_RUN &&
         find_log(file.data, &named) &&
         (!find_log(c->data, &used) || used.st_dev != named.st_dev || used.st_ino != named.st_ino))
         tracef(TRACE_WARN,

@@ -22,9 +22,8 @@ cli_place(const struct options *o, const char *command, struct broker_address *p
     const char *host = options_text(o, "host"), *why = broker_address_parse(str_of(host), place);
     char        source[OPTION_SOURCE_BYTES];
     long        port    = options_number(o, "port");
-    bool        by_flag = options_value(o, "port")->flags > 0;
-    if (!why && place->port > 0 && by_flag && port != place->port &&
-        options_value(o, "host")->flags > 0)
+    bool        by_flag = options_is_typed(o, "port");
+    if (!why && place->port > 0 && by_flag && port != place->port && options_is_typed(o, "host"))
         why = "--port names a different port: give only one of them";
     if (why) {
         fprintf(stderr, "hearsay %s: %s '%s': %s\n", command, options_source(o, "host", source),
@@ -120,9 +119,9 @@ cli_open(const struct options *o, const char *command)
 {
     const char         *broker = options_has_row(o, "broker") ? options_text(o, "broker") : NULL;
     struct found_broker found;
-    bool by_place = options_value(o, "host")->flags > 0 || options_value(o, "port")->flags > 0;
+    bool                by_place = options_is_typed(o, "host") || options_is_typed(o, "port");
 
-    if (by_place && broker && options_value(o, "broker")->flags > 0) {
+    if (by_place && broker && options_is_typed(o, "broker")) {
         fprintf(stderr, "hearsay %s: --broker replaces --host and --port; give one of them\n",
                 command);
         return NULL;

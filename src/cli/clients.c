@@ -254,7 +254,7 @@ list_clients(struct hearsay *h, const struct options *o, const char *search)
 {
     struct buf items;
     /* Scripts that read the table may use HEARSAY_SORT for another purpose. */
-    const char *sort = options_value(o, "sort")->flags > 0 ? options_text(o, "sort") : NULL;
+    const char *sort = options_is_typed(o, "sort") ? options_text(o, "sort") : NULL;
     if (sort && strcmp(sort, "messages") != 0 && strcmp(sort, "bytes") != 0) {
         cli_sayf(o, "--sort takes messages or bytes, not '%s'\n", sort);
         return EXIT_USAGE;

@@ -65,20 +65,13 @@ struct request {
 
 /* ---- options ---- */
 
-/* A variable such as HEARSAY_TOPIC may be meant for another command. */
-static bool
-is_typed(const struct options *o, const char *name)
-{
-    return options_value(o, name)->flags > 0;
-}
-
 /* Returns NULL, or what is wrong with the options, like the next function. */
 static const char *
 read_readings_request(const struct options *o, struct request *r)
 {
     const char *since = options_text(o, "since"), *until = options_text(o, "until");
-    if (is_typed(o, "id") || is_typed(o, "before") || is_typed(o, "status") || r->is_retained ||
-        r->is_messages_only)
+    if (options_is_typed(o, "id") || options_is_typed(o, "before") ||
+        options_is_typed(o, "status") || r->is_retained || r->is_messages_only)
         return "--readings excludes --id, --before, --status, --retained and --messages-only";
     if (options_value(o, "topic")->flags != 1 || options_value(o, "field")->flags > 1 || !since ||
         !until)
@@ -103,16 +96,19 @@ read_request(const struct options *o, struct request *r)
     const char                *before = options_text(o, "before");
     r->is_retained                    = options_flag(o, "retained");
     r->is_messages_only               = options_flag(o, "messages-only");
-    r->is_readings                    = is_typed(o, "readings") && options_flag(o, "readings");
+    r->is_readings = options_is_typed(o, "readings") && options_flag(o, "readings");
     if (r->is_readings)
         return read_readings_request(o, r);
-    if (is_typed(o, "field") || is_typed(o, "since") || is_typed(o, "until"))
+    if (options_is_typed(o, "field") || options_is_typed(o, "since") ||
+        options_is_typed(o, "until"))
         return "--field, --since and --until need --readings; for older messages, use --before";
-    if (options_value(o, "topic")->flags + is_typed(o, "id") + options_flag(o, "status") != 1)
+    if (options_value(o, "topic")->flags + options_is_typed(o, "id") + options_flag(o, "status") !=
+        1)
         return "give either one --topic FILTER, or --id ID, or --status";
-    if ((before != NULL) + r->is_retained > is_typed(o, "topic"))
+    if ((before != NULL) + r->is_retained > options_is_typed(o, "topic"))
         return "--before and --retained need --topic, and exclude each other";
-    if ((before || is_typed(o, "before")) && !(before && correction_read_time(before, r->before)))
+    if ((before || options_is_typed(o, "before")) &&
+        !(before && correction_read_time(before, r->before)))
         return "--before takes an age such as 30d, or a moment such as yesterday or 2026-01-31";
     if (r->is_messages_only && r->is_retained)
         return "--retained deletes no history, so leave out either it or --messages-only";
@@ -120,9 +116,9 @@ read_request(const struct options *o, struct request *r)
         r->param[r->param_count++] = (struct hearsay_pair){"messages-only", "1"};
     if (before)
         r->param[r->param_count++] = (struct hearsay_pair){"before", r->before};
-    if (is_typed(o, "all") && options_flag(o, "all"))
+    if (options_is_typed(o, "all") && options_flag(o, "all"))
         r->param[r->param_count++] = (struct hearsay_pair){"all", "1"};
-    if (is_typed(o, "topic")) {
+    if (options_is_typed(o, "topic")) {
         buf_sayf(&r->path, "/%s/%s%c", r->is_retained ? "retained" : "topics",
                  options_text(o, "topic"), '\0');
         return NULL;
@@ -319,7 +315,7 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
     bool        is_dry_run = options_flag(o, "dry-run");
     int         code;
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS); /* counting reads the whole log */
-    bool asks = isatty(STDIN_FILENO) && !(is_typed(o, "yes") && options_flag(o, "yes"));
+    bool asks = isatty(STDIN_FILENO) && !(options_is_typed(o, "yes") && options_flag(o, "yes"));
     if (is_dry_run || asks || r->is_readings) {
         code = send_request(h, r, true, &answer);
         if (code >= 0)

@@ -19,7 +19,7 @@ enum { FILE_PATH_BYTES = PATH_MAX + sizeof SOCKET_NAME };
 static bool
 has_flag(const struct options *o, const char *name)
 {
-    return options_has_row(o, name) && options_value(o, name)->flags > 0;
+    return options_has_row(o, name) && options_is_typed(o, name);
 }
 
 /* Returns the first flag that names a port or a login, or NULL. */

@@ -27,22 +27,15 @@ static const struct command_line usage = {
     CLI_ROWS(rows),
 };
 
-/* Variables are ignored, because containers may have set them for other commands. */
-static bool
-is_given(const struct options *o, const char *name)
-{
-    return options_value(o, name)->flags > 0;
-}
-
 static bool
 check_broker(struct hearsay *h, const struct options *o)
 {
     static const struct hearsay_pair for_publishes = {"for", "publishes"};
     const char                      *body;
     size_t                           bytes;
-    bool                             ready = is_given(o, "ready") && options_flag(o, "ready");
-    bool writable                          = is_given(o, "writable") && options_flag(o, "writable");
-    if (is_given(o, "timeout"))
+    bool ready    = options_is_typed(o, "ready") && options_flag(o, "ready");
+    bool writable = options_is_typed(o, "writable") && options_flag(o, "writable");
+    if (options_is_typed(o, "timeout"))
         hearsay_set_timeouts(h, options_ms(o, "timeout"), options_ms(o, "timeout"));
     if (!ready && !writable)
         return hearsay_call(h, "GET", "/healthz", &body, &bytes) == HEARSAY_OK;

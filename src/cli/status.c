@@ -95,19 +95,9 @@ put_member(const struct view *all, const char *key, const char *none)
 static void
 put_missing(const struct view *all)
 {
-    const struct json_value *value = view_get(all, "missing");
-    uint64_t                 count = 0;
-    if (value && json_u64(value, &count) && count > 0)
+    uint64_t count = view_count(all, "missing");
+    if (count > 0)
         printf(" (lacks %llu messages that other brokers have)", (unsigned long long)count);
-}
-
-/* False also where an earlier broker does not say. */
-static bool
-has_some(const struct view *of, const char *key)
-{
-    const struct json_value *value = view_get(of, key);
-    uint64_t                 count = 0;
-    return value && json_u64(value, &count) && count > 0;
 }
 
 static void
@@ -115,16 +105,16 @@ put_mqtt(const struct view *all)
 {
     const struct json_value *value = view_get(all, "mqtt");
     struct view              mqtt;
-    if (has_some(all, "retained"))
+    if (view_count(all, "retained") > 0)
         put("retained     messages: %.*s\n", view_get(all, "retained"));
     if (!value || value->kind != JSON_KIND_OBJECT || !view_open(&mqtt, value->raw) ||
-        (!has_some(&mqtt, "sessions") && !has_some(&mqtt, "dropped")))
+        (view_count(&mqtt, "sessions") == 0 && view_count(&mqtt, "dropped") == 0))
         return;
     put("mqtt         clients: %.*s connected", view_get(&mqtt, "clients"));
     put(", %.*s with those that will come back", view_get(&mqtt, "sessions"));
     put("; filters: %.*s", view_get(&mqtt, "filters"));
     put("; messages dropped: %.*s", view_get(&mqtt, "dropped"));
-    if (has_some(&mqtt, "dropped") && view_get(&mqtt, "refused")) {
+    if (view_count(&mqtt, "dropped") > 0 && view_get(&mqtt, "refused")) {
         put(" (%.*s refused", view_get(&mqtt, "refused"));
         put(", %.*s too long for the client", view_get(&mqtt, "too_long"));
         put(", %.*s expired)", view_get(&mqtt, "expired"));
@@ -137,31 +127,29 @@ put_statistics(const struct view *all)
 {
     const struct json_value *value = view_get(all, "statistics");
     struct view              sums;
-    uint64_t                 bytes = 0, lag_ms = 0;
     if (!value || !view_open(&sums, value->raw))
         return;
-    (void)!(view_get(&sums, "bytes") && json_u64(view_get(&sums, "bytes"), &bytes));
-    (void)!(view_get(&sums, "lag_ms") && json_u64(view_get(&sums, "lag_ms"), &lag_ms));
+    uint64_t bytes = view_count(&sums, "bytes"), lag_ms = view_count(&sums, "lag_ms");
     put("statistics   %.*s", view_get(&sums, "state"));
     if (view_get(&sums, "problem"))
         put(" (%.*s)", view_get(&sums, "problem"));
     put(", %.*s series", view_get(&sums, "series"));
     printf(" in %.1f MiB", (double)bytes / (1 << 20));
-    if (has_some(&sums, "lag") && view_get(&sums, "state") &&
+    if (view_count(&sums, "lag") > 0 && view_get(&sums, "state") &&
         !json_text_is(view_get(&sums, "state"), STR("ok"))) {
         put("; %.*s messages", view_get(&sums, "lag"));
         printf(" and %llu s behind the log", (unsigned long long)(lag_ms / 1000));
     }
-    if (has_some(&sums, "hole_hours"))
+    if (view_count(&sums, "hole_hours") > 0)
         put("; asking the other brokers for %.*s earlier hours", view_get(&sums, "hole_hours"));
-    if (has_some(&sums, "hole_messages"))
+    if (view_count(&sums, "hole_messages") > 0)
         put("; the readings of %.*s messages are still to be fetched",
             view_get(&sums, "hole_messages"));
-    if (has_some(&sums, "damaged_blocks"))
+    if (view_count(&sums, "damaged_blocks") > 0)
         put("; blocks of readings found damaged: %.*s", view_get(&sums, "damaged_blocks"));
-    if (has_some(&sums, "missed"))
+    if (view_count(&sums, "missed") > 0)
         put("; %.*s messages were gone before they were counted", view_get(&sums, "missed"));
-    if (has_some(&sums, "refused"))
+    if (view_count(&sums, "refused") > 0)
         put("; a limit has kept out %.*s readings (see the log)", view_get(&sums, "refused"));
     if (view_get(&sums, "readings_days"))
         put("; single readings will last %.*s days", view_get(&sums, "readings_days"));
@@ -189,12 +177,6 @@ put_older(const struct view *all, const char *what, const char *format)
     mem_free(member);
 }
 
-static bool
-has_text(const struct view *of, const char *key, struct str text)
-{
-    return view_get(of, key) && json_text_is(view_get(of, key), text);
-}
-
 static void
 put_ill_members(const struct view *all)
 {
@@ -202,8 +184,8 @@ put_ill_members(const struct view *all)
     struct view       member;
     struct str        rest = view_items(view_get(all, "members"));
     while (view_next(&rest, &item) && view_open(&member, item.raw)) {
-        bool is_behind = has_text(&member, "health", STR("behind"));
-        if (!is_behind && !has_text(&member, "health", STR("cannot store")))
+        bool is_behind = view_has_text(&member, "health", STR("behind"));
+        if (!is_behind && !view_has_text(&member, "health", STR("cannot store")))
             continue;
         printf("%shealth%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
         put(is_behind ? "%.*s is behind, and lacks messages of other brokers: check its network "
@@ -254,7 +236,7 @@ put_warning(const struct view *all)
         put("refused at %.*s", view_get(&reload, "time"));
         put(": %.*s\n", view_get(&reload, "problem"));
     }
-    if (has_some(all, "kept_settings"))
+    if (view_count(all, "kept_settings") > 0)
         put("reload       removed settings that reload-guard keeps until a restart: %.*s (see "
             "'hearsay config')\n",
             view_get(all, "kept_settings"));
@@ -418,10 +400,10 @@ show(struct hearsay *h, bool json, bool clear)
             return -1; /* it cannot list its topics either */
         putchar('\n');
     }
-    if (has_text(&all, "disk", STR("hanging")))
+    if (view_has_text(&all, "disk", STR("hanging")))
         return -1; /* the broker cannot list its topics then */
     const struct hearsay_pair param[] = {{"limit", "10"}, {"early", "1"}};
-    code                              = view_ask_topics(&all, h, NAME, param, 2, false);
+    code                              = view_ask_with(&all, h, NAME, "/topics", param, 2, false);
     if (code < 0)
         put_topics(&all);
     return code;

@@ -82,8 +82,8 @@ cli_topics(int argc, char **argv)
     else
         hearsay_set_timeouts(h, WAIT_MS, sizes ? WAIT_SIZES_MS : WAIT_MS);
     bool json = options_flag(&o, "json");
-    code = (sizes ? view_ask_sizes : view_ask_topics)(&all, h, NAME, param, read_params(&o, param),
-                                                      json);
+    code = view_ask_with(&all, h, NAME, sizes ? "/sizes" : "/topics", param, read_params(&o, param),
+                         json);
     if (code < 0 && !json && sizes)
         print_sizes(&all);
     else if (code < 0 && !json)

@@ -169,7 +169,7 @@ page_gap(struct page *p, struct hearsay_message *m)
         return ERR_NOTFOUND;
     if (v.kind != JSON_KIND_OBJECT || json_parse(v.raw, &all, &why) != ERR_OK)
         return ERR_PROTO;
-    p->gap_at = json_count(&all, STR("at"));
+    p->gap_at = json_count(&all, STR("at")); /* without the key, the gap precedes all messages */
     if (is_later(p))
         return ERR_NOTFOUND;
     p->gaps   = rest;

@@ -395,12 +395,6 @@ tls_keys_crl_period(const struct tls_keys *k)
 
 /* ---- a connection ---- */
 
-bool
-tls_keys_have_cluster(const struct tls_keys *k)
-{
-    return k->link != NULL;
-}
-
 static struct tls *
 new_connection(SSL_CTX *ctx)
 {

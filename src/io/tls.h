@@ -49,8 +49,6 @@ struct tls_crl_period tls_keys_crl_period(const struct tls_keys *k);
 
 struct tls;
 
-bool tls_keys_have_cluster(const struct tls_keys *k);
-
 /* Creates the TLS state for an accepted connection. */
 struct tls *tls_new(const struct tls_keys *k);
 /* Creates the TLS state for dialling another broker; `k` must have a cluster key.  To start the

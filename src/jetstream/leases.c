@@ -145,15 +145,6 @@ bid_for_lead(struct jetstream *js)
 
 /* ---- all brokers ---- */
 
-bool
-js_broker_is_alive(const struct jetstream *js, uint64_t nonce)
-{
-    char       room[KEY_BYTES];
-    struct str key = make_broker_key(nonce, room);
-    return nonce == js->nonce ||
-           (js_record(js, key) && js_record_unchanged_ms(js, key) < EXPIRY_MS);
-}
-
 uint64_t
 js_broker_silent_ms(const struct jetstream *js, uint64_t nonce)
 {

@@ -35,8 +35,6 @@ bool js_leader(const struct jetstream *js, struct js_leader *leader);
 /* These implement server_leads() and server_is_lost(). */
 bool js_leads(const struct server *s);
 bool js_is_lost(const struct server *s, struct str origin, uint64_t ms);
-/* Returns whether the process has a lease that has not expired. */
-bool js_broker_is_alive(const struct jetstream *js, uint64_t nonce);
 /* Returns for how long the process is certain not to have renewed its lease. */
 uint64_t js_broker_silent_ms(const struct jetstream *js, uint64_t nonce);
 /* Returns the nonce of a process whose lease has not changed for `ms`, or 0. */

@@ -33,19 +33,6 @@ each_row(struct store *s, const char *text, uint64_t from, row_taker *take)
     return e == ERR_OK ? took : e;
 }
 
-static enum err
-one_number(struct store *s, const char *text, uint64_t *value)
-{
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(s->db, text, &q);
-    *value          = 0;
-    if (e == ERR_OK)
-        while (sql_next(s->db, q, &e))
-            *value = sql_u64(q, 0);
-    sqlite3_finalize(q);
-    return e;
-}
-
 /* ---- heads, topics, the open segment ---- */
 
 static enum err
@@ -162,32 +149,33 @@ load_numbers(struct store *s)
                           " floor_chain, floor_stamp, floor_deps, flags, written_lsn FROM heads",
                           0, take_head);
     if (e == ERR_OK)
-        e = one_number(s, "SELECT value FROM meta WHERE name = 'stamp'", &s->stamp);
+        e = sql_read_number(s->db, "SELECT value FROM meta WHERE name = 'stamp'", &s->stamp);
     if (e == ERR_OK)
-        e = one_number(s, "SELECT value FROM meta WHERE name = 'lsn'", &forgotten);
+        e = sql_read_number(s->db, "SELECT value FROM meta WHERE name = 'lsn'", &forgotten);
     if (forgotten > s->lsn) /* of a stream whose row is gone */
         s->lsn = forgotten;
     if (e == ERR_OK)
-        e = one_number(s, "SELECT max(lsn) FROM messages", &last);
+        e = sql_read_number(s->db, "SELECT max(lsn) FROM messages", &last);
     /* Retention may have taken all messages, but none lies above the highest head. */
     if (e == ERR_OK && last > s->lsn)
         e = ERR_CORRUPT;
     if (e == ERR_OK)
-        e = one_number(s, "SELECT min(lsn) FROM messages", &first);
+        e = sql_read_number(s->db, "SELECT min(lsn) FROM messages", &first);
     if (e == ERR_OK)
-        e = one_number(s, "SELECT value FROM meta WHERE name = 'topics_lsn'", &s->topics.lsn);
+        e = sql_read_number(s->db, "SELECT value FROM meta WHERE name = 'topics_lsn'",
+                            &s->topics.lsn);
     if (e == ERR_OK)
-        e = one_number(s, "SELECT value FROM meta WHERE name = 'topics_renamed'",
-                       &s->topics.renamed);
+        e = sql_read_number(s->db, "SELECT value FROM meta WHERE name = 'topics_renamed'",
+                            &s->topics.renamed);
     if (e == ERR_OK)
-        e = one_number(s, "SELECT value FROM meta WHERE name = 'probe'", &s->probes);
+        e = sql_read_number(s->db, "SELECT value FROM meta WHERE name = 'probe'", &s->probes);
     if (e == ERR_OK)
-        e = one_number(s, "SELECT lsn_last FROM segments ORDER BY lsn_first DESC LIMIT 1",
-                       &in_segments);
+        e = sql_read_number(s->db, "SELECT lsn_last FROM segments ORDER BY lsn_first DESC LIMIT 1",
+                            &in_segments);
     if (e == ERR_OK && (in_segments > s->lsn || s->topics.lsn > s->lsn))
         e = ERR_CORRUPT;
     if (e == ERR_OK)
-        e = one_number(s, RETAINED_MSGS_COUNT_SQL, &s->standing);
+        e = sql_read_number(s->db, RETAINED_MSGS_COUNT_SQL, &s->standing);
     s->lsn_first = last > 0 ? first : s->lsn + 1;
     segment_restart(&s->segment, in_segments < s->lsn_first ? s->lsn_first : in_segments + 1);
     return e;
@@ -432,18 +420,19 @@ static enum err
 load_bare_from(struct store *s)
 {
     uint64_t whole = 0, in_segments = 0, above = 0;
-    enum err e = one_number(s, "SELECT " WHOLE, &whole);
+    enum err e = sql_read_number(s->db, "SELECT " WHOLE, &whole);
     if (e == ERR_OK)
-        e = one_number(s,
-                       "SELECT 1 FROM segments WHERE (buckets & 65536 <> 0 OR hash IS NULL) AND"
-                       " lsn_last > " WHOLE " LIMIT 1",
-                       &in_segments);
+        e = sql_read_number(
+            s->db,
+            "SELECT 1 FROM segments WHERE (buckets & 65536 <> 0 OR hash IS NULL) AND"
+            " lsn_last > " WHOLE " LIMIT 1",
+            &in_segments);
     if (e == ERR_OK)
-        e = one_number(s,
-                       "SELECT 1 FROM messages WHERE lsn > max(" WHOLE ", ifnull((SELECT lsn_last"
-                       " FROM segments ORDER BY lsn_first DESC LIMIT 1), 0)) AND " ROW_IS_BARE
-                       " LIMIT 1",
-                       &above);
+        e = sql_read_number(
+            s->db,
+            "SELECT 1 FROM messages WHERE lsn > max(" WHOLE ", ifnull((SELECT lsn_last"
+            " FROM segments ORDER BY lsn_first DESC LIMIT 1), 0)) AND " ROW_IS_BARE " LIMIT 1",
+            &above);
     s->recovered.bare_from = in_segments + above > 0 ? whole + 1 : 0;
     return e;
 }

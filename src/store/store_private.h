@@ -257,6 +257,10 @@ _Noreturn void sql_exit_after_failed_sync(int system);
 enum err sql_failed(sqlite3 *db, int rc, const char *doing);
 enum err sql_exec(sqlite3 *db, const char *text);
 enum err sql_prepare(sqlite3 *db, const char *text, sqlite3_stmt **out);
+/* Sets *value to the first column of the query's last row, or to 0 if there is no row. */
+enum err sql_read_number(sqlite3 *db, const char *text, uint64_t *value);
+/* Runs a statement that gives no rows, with `value` as its only parameter. */
+enum err sql_exec_with(sqlite3 *db, const char *text, uint64_t value);
 /* Steps a statement that gives no rows, and makes it ready for the next use. */
 enum err sql_run(sqlite3 *db, sqlite3_stmt *q);
 /* ROW: true.  At the end or on failure false, the statement is reset and *e set. */

@@ -88,14 +88,7 @@ enum { SCHEMA_VERSION = sizeof step / sizeof *step };
 static enum err
 pragma_number(sqlite3 *db, const char *text, int64_t *value)
 {
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(db, text, &q);
-    *value          = 0;
-    if (e == ERR_OK)
-        while (sql_next(db, q, &e))
-            *value = sqlite3_column_int64(q, 0);
-    sqlite3_finalize(q);
-    return e;
+    return sql_read_number(db, text, (uint64_t *)value);
 }
 
 static void
@@ -156,18 +149,12 @@ hash_tables(struct store *s, int64_t *hash)
 static enum err
 sign_tables(struct store *s)
 {
-    sqlite3_stmt *q = NULL;
-    int64_t       hash;
-    enum err      e = hash_tables(s, &hash);
-    if (e == ERR_OK)
-        e = sql_prepare(s->db, "INSERT OR REPLACE INTO meta(name, value) VALUES ('tables', ?1)",
-                        &q);
+    int64_t  hash;
+    enum err e = hash_tables(s, &hash);
     if (e != ERR_OK)
         return e;
-    sql_bind_u64(q, 1, (uint64_t)hash);
-    e = sql_run(s->db, q);
-    sqlite3_finalize(q);
-    return e;
+    return sql_exec_with(s->db, "INSERT OR REPLACE INTO meta(name, value) VALUES ('tables', ?1)",
+                         (uint64_t)hash);
 }
 
 /* Appends a description of the table's columns, in their order. */

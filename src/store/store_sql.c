@@ -219,6 +219,32 @@ sql_prepare(sqlite3 *db, const char *text, sqlite3_stmt **out)
 }
 
 enum err
+sql_read_number(sqlite3 *db, const char *text, uint64_t *value)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(db, text, &q);
+    *value          = 0;
+    if (e == ERR_OK)
+        while (sql_next(db, q, &e))
+            *value = sql_u64(q, 0);
+    sqlite3_finalize(q);
+    return e;
+}
+
+enum err
+sql_exec_with(sqlite3 *db, const char *text, uint64_t value)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(db, text, &q);
+    if (e != ERR_OK)
+        return e;
+    sql_bind_u64(q, 1, value);
+    e = sql_run(db, q);
+    sqlite3_finalize(q);
+    return e;
+}
+
+enum err
 sql_run(sqlite3 *db, sqlite3_stmt *q)
 {
     errno  = 0;

@@ -20,13 +20,6 @@ struct trial {
     void                *ctx;
 };
 
-/* The variables in the user's shell are meant for a client. */
-static char *
-read_home_only(const char *name)
-{
-    return strcmp(name, "HOME") == 0 ? getenv(name) : NULL;
-}
-
 static struct config_section *
 find_section(const struct config *c, const char *kind, const char *name, struct buf *problem)
 {
@@ -71,7 +64,7 @@ trial_open(const char *file, const char *kind, const char *name, struct buf *pro
     struct trial *t = mem_new(sizeof *t);
     char word[] = "--config", *const arguments[] = {word, word, (char *)(uintptr_t)file};
     struct config_section *section =
-        config_load(&t->config, 3, arguments, read_home_only, problem) == CONFIG_RUN
+        config_load(&t->config, 3, arguments, config_getenv_home_only, problem) == CONFIG_RUN
             ? find_section(&t->config, kind, name, problem)
             : NULL;
     if (section && automaton_kind_of(section->kind))

@@ -70,7 +70,7 @@ static const struct command_line usage = {
 static bool
 is_given_as_flag(const struct options *o, const char *name)
 {
-    return options_value(o, name)->flags > 0 && options_flag(o, name);
+    return options_is_typed(o, name) && options_flag(o, name);
 }
 
 /* ---- add and set ---- */
@@ -348,7 +348,7 @@ check_no_change_options(const struct options *o, const char *what)
                                        "deny-subscribe", "role",      "password-stdin",
                                        "new-secret"};
     for (size_t i = 0; i < sizeof only / sizeof *only; i++)
-        if (options_value(o, only[i])->flags > 0) {
+        if (options_is_typed(o, only[i])) {
             fprintf(stderr, "hearsay " NAME ": --%s goes with add and set, not with %s\n", only[i],
                     what);
             return false;

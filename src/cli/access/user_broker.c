@@ -112,7 +112,7 @@ user_suggest_command(const struct options *o, const char *what, const char *name
     fprintf(stderr, "hearsay " USER_COMMAND " %s ", what);
     shell_print_word(stderr, name);
     for (size_t i = 0; i < sizeof forwarded / sizeof *forwarded; i++)
-        if (options_value(o, forwarded[i])->flags > 0) {
+        if (options_is_typed(o, forwarded[i])) {
             fprintf(stderr, " --%s ", forwarded[i]);
             shell_print_word(stderr, options_text(o, forwarded[i]));
         }

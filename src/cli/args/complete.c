@@ -54,7 +54,7 @@ fetch_topics(struct hearsay *h, const char *typed)
     struct json_value         item;
     const struct json_value  *name;
     hearsay_set_timeouts(h, ANSWER_MS, ANSWER_MS);
-    if (view_ask_topics(all, h, "complete", part, *typed ? 3 : 2, false) < 0)
+    if (view_ask_with(all, h, "complete", "/topics", part, *typed ? 3 : 2, false) < 0)
         for (struct str rest = view_items(view_get(all, "topics")); view_next(&rest, &item);)
             if (view_open(topic, item.raw) && (name = view_get(topic, "topic")) != NULL)
                 offer_topic(name, typed);

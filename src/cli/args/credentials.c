@@ -168,8 +168,7 @@ static const char *
 find_file(const struct options *o, const char *command)
 {
     const char *file = options_text(o, "credentials");
-    if (!file || options_value(o, "credentials")->flags > 0 || access(file, F_OK) == 0 ||
-        errno == EACCES)
+    if (!file || options_is_typed(o, "credentials") || access(file, F_OK) == 0 || errno == EACCES)
         return file;
     fprintf(stderr,
             "hearsay %s: warning: HEARSAY_CREDENTIALS is ignored, because it names no file\n",
@@ -189,8 +188,8 @@ credentials_read_for(struct credentials *c, const struct options *o, const char 
 {
     char        source[OPTION_SOURCE_BYTES];
     const char *file = find_file(o, command), *user = options_text(o, "user");
-    bool        file_is_typed = options_value(o, "credentials")->flags > 0;
-    bool        user_is_typed = options_value(o, "user")->flags > 0;
+    bool        file_is_typed = options_is_typed(o, "credentials");
+    bool        user_is_typed = options_is_typed(o, "user");
     *c                        = (struct credentials){0};
     c->password               = password_variable(c);
     if (user && !user_is_typed && !file && !c->password) {

@@ -67,9 +67,9 @@ mosquitto_apply_login(struct options *o, const char *command)
                 command);
         return false;
     }
-    if (url && options_value(o, "url")->flags > 0)
+    if (url && options_is_typed(o, "url"))
         explicit_bzero((char *)(uintptr_t)url, strlen(url));
-    if (options_value(o, "password")->flags > 0)
+    if (options_is_typed(o, "password"))
         hide_password(options_text(o, "password"));
     return true;
 }

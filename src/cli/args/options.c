@@ -418,6 +418,12 @@ options_value(const struct options *o, const char *name)
 }
 
 bool
+options_is_typed(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0;
+}
+
+bool
 options_has_row(const struct options *o, const char *name)
 {
     const struct command_line c = {.row = o->row, .row_count = o->row_count};

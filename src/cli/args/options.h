@@ -89,6 +89,9 @@ int                        options_ms(const struct options *o, const char *name)
 bool                       options_flag(const struct options *o, const char *name);
 const struct option_value *options_value(const struct options *o, const char *name);
 bool                       options_has_row(const struct options *o, const char *name);
+/* Returns true if the option is on the command line.  A variable such as HEARSAY_TOPIC does not
+ * count, because it may be meant for another command. */
+bool options_is_typed(const struct options *o, const char *name);
 /* As if a flag had given it; the text is borrowed. */
 void options_set(struct options *o, const char *name, const char *text);
 /* Where its value is from, for messages: "--port" or "HEARSAY_PORT". */

@@ -53,22 +53,15 @@ struct listed {
     bool        is_shared;
 };
 
-static struct str
-raw_member(const struct view *v, const char *key)
-{
-    const struct json_value *value = view_get(v, key);
-    return value ? value->raw : STR("");
-}
-
 static bool
 next_listed(struct str *rest, struct listed *l)
 {
     struct json_value item;
     if (!view_next(rest, &item) || !view_open(&l->view, item.raw))
         return false;
-    l->kind      = raw_member(&l->view, "kind");
-    l->name      = raw_member(&l->view, "name");
-    l->is_shared = str_eq(raw_member(&l->view, "source"), STR("cluster"));
+    l->kind      = view_raw(&l->view, "kind");
+    l->name      = view_raw(&l->view, "name");
+    l->is_shared = str_eq(view_raw(&l->view, "source"), STR("cluster"));
     return true;
 }
 
@@ -115,7 +108,7 @@ send_change(const struct job *j, struct str kind, struct str name, struct str bo
     if (body.n > 0)
         call.type = str_starts(body, STR("{")) ? "application/json" : "text/plain";
     if (how == CHANGE_EDIT && exists) {
-        snprintf(tag, sizeof tag, "\"%.*s\"", STR_ARG(raw_member(&old.view, "version")));
+        snprintf(tag, sizeof tag, "\"%.*s\"", STR_ARG(view_raw(&old.view, "version")));
         call.condition = (struct hearsay_pair){"If-Match", tag};
     } else if (how == CHANGE_EDIT) {
         call.condition = (struct hearsay_pair){"If-None-Match", "*"};
@@ -155,7 +148,7 @@ static void
 print_section(const struct listed *l)
 {
     const struct json_value *value = view_get(&l->view, "text");
-    uint8_t                 *room  = mem_new(raw_member(&l->view, "text").n + 1);
+    uint8_t                 *room  = mem_new(view_raw(&l->view, "text").n + 1);
     struct buf               plain = {0};
     struct str               text;
     if (value && json_text(value, room, &text)) {
@@ -251,7 +244,7 @@ set_options(const struct job *j)
     struct buf            body = {0};
     struct json_writer    w;
     bool                  is_valid = true,
-         exists = find_named(j, &l) && view_open(&old, raw_member(&l.view, "options"));
+         exists = find_named(j, &l) && view_open(&old, view_raw(&l.view, "options"));
     json_write_begin(&w, &body);
     json_write_open(&w, '{');
     for (uint32_t i = 0; exists && i < old.all.count; i++) {

@@ -285,7 +285,7 @@ cli_backup(int argc, char **argv)
         return EXIT_USAGE;
     if (!find_broker_folder(&o))
         return EXIT_USAGE;
-    if (options_value(&o, "rotate")->flags > 0)
+    if (options_is_typed(&o, "rotate"))
         return back_up_with_rotation(&o);
     if (o.operand_count == 0) {
         fprintf(stderr, "hearsay " NAME ": name the file to write (hearsay " NAME " --help)\n");

@@ -254,7 +254,7 @@ wait_for_commits(struct copy *c)
     struct view               list;
     int                       code = -1;
     for (int i = 0; i < 2 && code < 0; i++)
-        code = view_ask_topics(&list, c->to.h, NAME, &param, 1, false);
+        code = view_ask_with(&list, c->to.h, NAME, "/topics", &param, 1, false);
     return code < 0 ? EXIT_OK : code;
 }
 

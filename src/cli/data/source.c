@@ -101,7 +101,7 @@ fetch_heads(struct source *s, struct buf *name)
 {
     const struct hearsay_pair limit = {"limit", "1"};
     struct view               topics, cluster;
-    int                       code = view_ask_topics(&topics, s->h, s->command, &limit, 1, false);
+    int code = view_ask_with(&topics, s->h, s->command, "/topics", &limit, 1, false);
     if (code < 0)
         code = view_ask(&cluster, s->h, s->command, "/cluster", false);
     if (code >= 0)
@@ -124,7 +124,7 @@ add_default_filters(struct source *s)
     const struct hearsay_pair param = {"prefix", "$"};
     struct view               all, topic;
     struct json_value         item;
-    int                       code = view_ask_topics(&all, s->h, s->command, &param, 1, false);
+    int code = view_ask_with(&all, s->h, s->command, "/topics", &param, 1, false);
     if (code >= 0)
         return code;
     struct str rest = view_items(view_get(&all, "topics"));

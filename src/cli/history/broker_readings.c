@@ -18,12 +18,6 @@ broker_readings_flush(struct hearsay *h)
     (void)hearsay_get(h, "/topics", &(struct hearsay_pair){"limit", "1"}, 1, &body, &bytes);
 }
 
-static struct str
-find_raw(const struct view *object, const char *key)
-{
-    return view_get(object, key) ? view_get(object, key)->raw : STR("");
-}
-
 static void
 read_block(struct broker_readings *r, struct str object)
 {
@@ -34,7 +28,7 @@ read_block(struct broker_readings *r, struct str object)
     buf_reserve(&room, object.n + 1);
     bool is_valid = view_open(&item, object) && view_get(&item, "topic") &&
                     json_text(view_get(&item, "topic"), room.p, &topic) && !topic_problem(topic) &&
-                    base64_decode(find_raw(&item, "data"), room.p + topic.n, &block) == ERR_OK &&
+                    base64_decode(view_raw(&item, "data"), room.p + topic.n, &block) == ERR_OK &&
                     block_decode(r->coder, block, (struct field_choice){0}, &list) == ERR_OK;
     r->is_malformed |= !is_valid;
     r->was_stopped |= !is_valid || !r->visit(r->ctx, topic, &list);
@@ -56,12 +50,12 @@ read_page(struct broker_readings *r, struct str body, struct buf *from)
     for (struct str rest = view_items(view_get(&page, "blocks"));
          !r->was_stopped && view_next(&rest, &item);)
         read_block(r, item.raw);
-    if (reading_parse_time(find_raw(&page, "bare_since"), &bare.from) &&
-        reading_parse_time(find_raw(&page, "bare_until"), &bare.until))
+    if (reading_parse_time(view_raw(&page, "bare_since"), &bare.from) &&
+        reading_parse_time(view_raw(&page, "bare_until"), &bare.until))
         r->bare = span_hull(r->bare, bare);
-    r->may_lack_readings |= !str_eq(find_raw(&page, "state"), STR("ok"));
+    r->may_lack_readings |= !str_eq(view_raw(&page, "state"), STR("ok"));
     buf_reset(from);
-    buf_sayf(from, "%.*s%c", STR_ARG(find_raw(&page, "next")), '\0');
+    buf_sayf(from, "%.*s%c", STR_ARG(view_raw(&page, "next")), '\0');
 }
 
 enum hearsay_status

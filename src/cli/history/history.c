@@ -147,7 +147,7 @@ read_query(struct query *q, const struct options *o)
     bool                       is_calendar = step && grid_parse_months(str_of(step), &months);
     int                        forms       = options_flag(o, "chart") + is_csv(o);
     /* HEARSAY_JSON gives way to another choice of output. */
-    q->is_json = options_flag(o, "json") && (forms == 0 || options_value(o, "json")->flags > 0);
+    q->is_json = options_flag(o, "json") && (forms == 0 || options_is_typed(o, "json"));
     if (options_value(o, "topic")->count != 1) {
         cli_sayf(o, "give one --topic; a filter such as 'sensors/+' shows several topics\n");
         return false;
@@ -227,19 +227,11 @@ fetch_series(struct hearsay *h, const struct options *o, const struct query *q, 
 
 /* ---- the answer ---- */
 
-/* Returns the JSON text of a member, without the quotes of a string, or "" if it is missing. */
-static struct str
-raw_member(const struct view *v, const char *key)
-{
-    const struct json_value *value = view_get(v, key);
-    return value ? value->raw : STR("");
-}
-
 static double
 number_member(const struct view *v, const char *key)
 {
     char text[64];
-    snprintf(text, sizeof text, "%.*s", STR_ARG(raw_member(v, key)));
+    snprintf(text, sizeof text, "%.*s", STR_ARG(view_raw(v, key)));
     double number = strtod(text, NULL);
     return isfinite(number) ? number : 0;
 }
@@ -248,7 +240,7 @@ static int64_t
 time_member(const struct view *v, const char *key)
 {
     struct wall time = {0};
-    return when_parse(raw_member(v, key), time, &time) ? time.ms : 0;
+    return when_parse(view_raw(v, key), time, &time) ? time.ms : 0;
 }
 
 static bool
@@ -274,8 +266,8 @@ end_row(struct buf *table, const struct view *series, const struct view *figures
             buf_sayf(table, ",\"%s\":%.*g", c->key, is_terminal && fabs(value) < 1e6 ? 7 : 15,
                      value);
     }
-    buf_sayf(table, ",\"topic\":\"%.*s\",\"field\":\"%.*s\"}", STR_ARG(raw_member(series, "topic")),
-             STR_ARG(raw_member(series, "field")));
+    buf_sayf(table, ",\"topic\":\"%.*s\",\"field\":\"%.*s\"}", STR_ARG(view_raw(series, "topic")),
+             STR_ARG(view_raw(series, "field")));
 }
 
 /* Appends a row for table_print().  People get local times, and means without a tail of digits. */
@@ -297,7 +289,7 @@ append_row(struct buf *table, const struct view *series, const struct view *poin
     else if (is_terminal)
         chart_format_time(ms, time);
     else
-        snprintf(time, sizeof time, "%.*s", STR_ARG(raw_member(point, "time")));
+        snprintf(time, sizeof time, "%.*s", STR_ARG(view_raw(point, "time")));
     buf_sayf(table, "%s{\"time\":\"%s\",\"count\":%.15g", table->n > 0 ? "," : "", time,
              number_member(point, "count"));
     if (has_number(point, "mean"))
@@ -487,7 +479,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
     int code = cli_finish(NAME);
     explain_missing(o, &all);
     explain_figures(o, &all);
-    if (code == EXIT_OK && str_to_u64(raw_member(&all, "unreadable"), &unreadable))
+    if (code == EXIT_OK && str_to_u64(view_raw(&all, "unreadable"), &unreadable))
         return range_report_unreadable(NAME, unreadable);
     return code;
 }
@@ -516,7 +508,7 @@ cli_history(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    bool            is_list = options_value(&o, "list")->flags > 0;
+    bool            is_list = options_is_typed(&o, "list");
     struct hearsay *h       = is_list || read_query(&query, &o) ? cli_open(&o, NAME) : NULL;
     if (!h)
         return EXIT_USAGE;

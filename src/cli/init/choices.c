@@ -124,15 +124,8 @@ make_choice(const struct options *o, const struct question *q, const char *value
     }
     snprintf(answer, CHOICE_BYTES, "%s", value);
     bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO) && !options_flag(o, "yes") &&
-                !options_text(o, "from-mosquitto") && options_value(o, q->option)->flags == 0;
+                !options_text(o, "from-mosquitto") && !options_is_typed(o, q->option);
     return !asks || ask_question(q, answer);
-}
-
-/* A variable that is meant for another command must not change what this one does. */
-static bool
-is_flag_given(const struct options *o, const char *name)
-{
-    return options_value(o, name)->flags > 0;
 }
 
 /* Returns false, with the reason, if one of the options in the list is given. */
@@ -142,7 +135,7 @@ check_absent(const struct options *o, const char *names, const char *reason)
     char name[OPTION_SOURCE_BYTES];
     for (struct str rest = str_of(names), item; str_next_item(&rest, &item);) {
         snprintf(name, sizeof name, "%.*s", STR_ARG(item));
-        if (is_flag_given(o, name)) {
+        if (options_is_typed(o, name)) {
             cli_sayf(o, "%s: leave out --%s\n", reason, name);
             return false;
         }
@@ -153,9 +146,9 @@ check_absent(const struct options *o, const char *names, const char *reason)
 static bool
 read_aliases(struct init_choices *c, const struct options *o)
 {
-    if (is_flag_given(o, "alias"))
+    if (options_is_typed(o, "alias"))
         c->aliases = *options_value(o, "alias");
-    if (c->only_adds_tls && is_flag_given(o, "host"))
+    if (c->only_adds_tls && options_is_typed(o, "host"))
         c->aliases.text[c->aliases.count++] = options_text(o, "host");
     for (unsigned i = 0; i < c->aliases.count; i++)
         if (choices_host_problem(c->aliases.text[i])) {
@@ -178,7 +171,7 @@ check_options(const struct init_choices *c, const struct options *o)
         (c->is_for_container && !check_absent(o, "service", "a container is not the service")))
         return false;
     /* Scripts have always got the exit code for wrong usage from this call. */
-    if (c->mosquitto && is_flag_given(o, "tls") && access(c->mosquitto, F_OK) != 0 &&
+    if (c->mosquitto && options_is_typed(o, "tls") && access(c->mosquitto, F_OK) != 0 &&
         errno == ENOENT)
         return place_say(&c->place, "--from-mosquitto: '%s' does not exist", c->mosquitto);
     if (c->port >= 1 && c->port <= UINT16_MAX && c->mqtt_port >= 1 && c->mqtt_port <= UINT16_MAX)
@@ -197,8 +190,8 @@ init_choices_read(struct init_choices *c, struct options *o, int argc, char **ar
         return code;
     *c = (struct init_choices){
         .mosquitto        = options_text(o, "from-mosquitto"),
-        .is_for_container = is_flag_given(o, "container") && options_flag(o, "container"),
-        .only_adds_tls    = is_flag_given(o, "add-tls") && options_flag(o, "add-tls"),
+        .is_for_container = options_is_typed(o, "container") && options_flag(o, "container"),
+        .only_adds_tls    = options_is_typed(o, "add-tls") && options_flag(o, "add-tls"),
         .host             = "localhost",
         .port             = options_number(o, "port"),
         .mqtt_port        = options_number(o, "mqtt-port"),
@@ -212,8 +205,8 @@ init_choices_read(struct init_choices *c, struct options *o, int argc, char **ar
     if (c->only_adds_tls)
         return -1;
     const char *host =
-        !c->mosquitto || is_flag_given(o, "host") ? options_text(o, "host") : "localhost";
-    bool wants_tls = options_flag(o, "tls") && (!c->mosquitto || is_flag_given(o, "tls"));
+        !c->mosquitto || options_is_typed(o, "host") ? options_text(o, "host") : "localhost";
+    bool wants_tls = options_flag(o, "tls") && (!c->mosquitto || options_is_typed(o, "tls"));
     if (!make_choice(o, &host_question, host, c->host) ||
         !make_choice(o, &tls_question, wants_tls ? "yes" : "no", tls))
         return EXIT_USAGE;

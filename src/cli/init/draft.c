@@ -72,13 +72,6 @@ find_path(const struct config *c, const struct draft_line *l, int number)
     return l->value;
 }
 
-/* The shell's variables are not the broker's, so only HOME is passed on, to expand ~. */
-static char *
-get_only_home(const char *name)
-{
-    return strcmp(name, "HOME") == 0 ? getenv(name) : NULL;
-}
-
 bool
 draft_read(struct draft *d, const struct place *p)
 {
@@ -92,7 +85,7 @@ draft_read(struct draft *d, const struct place *p)
                          "--service for the service. 'hearsay init' sets up a new broker",
                          INIT_CONFIG, p->is_service ? "/etc/hearsay" : p->dir);
     snprintf(path, sizeof path, "%s", p->config);
-    bool ok = config_load(&c, 3, argv, get_only_home, &problem) == CONFIG_RUN ||
+    bool ok = config_load(&c, 3, argv, config_getenv_home_only, &problem) == CONFIG_RUN ||
               place_say(p, "%.*s", STR_ARG(buf_str(&problem)));
     if (ok)
         draft_append(d, str_of(c.file_text));

@@ -34,12 +34,12 @@ place_choose(struct place *p, const struct options *o)
 {
     *p =
         (struct place){.command = o->command, .dir = options_text(o, "dir"), .config = INIT_CONFIG};
-    if (options_value(o, "service")->flags == 0 || !options_flag(o, "service"))
+    if (!options_is_typed(o, "service") || !options_flag(o, "service"))
         return true;
     p->is_service = true;
     p->dir        = SERVICE_DIR;
     p->config     = SERVICE_CONFIG;
-    return options_value(o, "dir")->flags == 0 ||
+    return !options_is_typed(o, "dir") ||
            place_say(p, "the folder of the service is " SERVICE_DIR ": leave out --dir");
 }
 

@@ -79,13 +79,6 @@ send_user(struct user_import *i, const struct mosquitto_user *u)
     return HEARSAY_OK;
 }
 
-static bool
-has_text(const struct view *object, const char *key, const char *text)
-{
-    const struct json_value *value = view_get(object, key);
-    return value && json_text_is(value, str_of(text));
-}
-
 /* An administrator with a generated secret, such as the one of `hearsay init`, is not the user of
  * the same name in Mosquitto's files.  An update would give that user every right. */
 static enum hearsay_status
@@ -99,11 +92,11 @@ skip_administrators(struct user_import *i)
     if (status != HEARSAY_OK || !view_open(&all, (struct str){(const uint8_t *)body, bytes}))
         return status;
     for (struct str rest = view_items(view_get(&all, "users")); view_next(&rest, &item);) {
-        if (!view_open(&user, item.raw) || !has_text(&user, "role", "admin") ||
-            !has_text(&user, "secret", "generated"))
+        if (!view_open(&user, item.raw) || !view_has_text(&user, "role", STR("admin")) ||
+            !view_has_text(&user, "secret", STR("generated")))
             continue;
         for (struct mosquitto_user *u = i->users.first; u; u = u->next) {
-            if (!has_text(&user, "name", u->change.name))
+            if (!view_has_text(&user, "name", str_of(u->change.name)))
                 continue;
             u->is_skipped = true;
             fprintf(

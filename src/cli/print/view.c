@@ -6,9 +6,9 @@
 
 #include <stdio.h>
 
-static int
-ask(struct view *v, struct hearsay *h, const char *command, const char *path,
-    const struct hearsay_pair *param, size_t param_count, bool as_it_is)
+int
+view_ask_with(struct view *v, struct hearsay *h, const char *command, const char *path,
+              const struct hearsay_pair *param, size_t param_count, bool as_it_is)
 {
     const char         *body;
     size_t              n;
@@ -29,21 +29,7 @@ ask(struct view *v, struct hearsay *h, const char *command, const char *path,
 int
 view_ask(struct view *v, struct hearsay *h, const char *command, const char *path, bool as_it_is)
 {
-    return ask(v, h, command, path, NULL, 0, as_it_is);
-}
-
-int
-view_ask_topics(struct view *v, struct hearsay *h, const char *command,
-                const struct hearsay_pair *param, size_t param_count, bool as_it_is)
-{
-    return ask(v, h, command, "/topics", param, param_count, as_it_is);
-}
-
-int
-view_ask_sizes(struct view *v, struct hearsay *h, const char *command,
-               const struct hearsay_pair *param, size_t param_count, bool as_it_is)
-{
-    return ask(v, h, command, "/sizes", param, param_count, as_it_is);
+    return view_ask_with(v, h, command, path, NULL, 0, as_it_is);
 }
 
 bool
@@ -72,11 +58,23 @@ view_text(const struct view *v, const char *key, struct buf *room)
     return text;
 }
 
+struct str
+view_raw(const struct view *v, const char *key)
+{
+    const struct json_value *value = view_get(v, key);
+    return value ? value->raw : STR("");
+}
+
+bool
+view_has_text(const struct view *v, const char *key, struct str text)
+{
+    return view_get(v, key) && json_text_is(view_get(v, key), text);
+}
+
 uint64_t
 view_count(const struct view *v, const char *key)
 {
-    uint64_t count = 0;
-    return view_get(v, key) && json_u64(view_get(v, key), &count) ? count : 0;
+    return json_count(&v->all, str_of(key));
 }
 
 struct str

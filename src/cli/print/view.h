@@ -17,18 +17,18 @@ struct view {
  * the answer is printed instead.  Else the exit code; why was said. */
 int view_ask(struct view *v, struct hearsay *h, const char *command, const char *path,
              bool as_it_is);
-/* The same of /topics, with parameters. */
-int view_ask_topics(struct view *v, struct hearsay *h, const char *command,
-                    const struct hearsay_pair *param, size_t param_count, bool as_it_is);
-/* The same of /sizes. */
-int view_ask_sizes(struct view *v, struct hearsay *h, const char *command,
-                   const struct hearsay_pair *param, size_t param_count, bool as_it_is);
+/* Does the same with parameters. */
+int view_ask_with(struct view *v, struct hearsay *h, const char *command, const char *path,
+                  const struct hearsay_pair *param, size_t param_count, bool as_it_is);
 /* false: not a JSON object. */
 bool view_open(struct view *v, struct str json);
 /* NULL: no such member. */
 const struct json_value *view_get(const struct view *v, const char *key);
 /* Returns the text of a member, which may lie in `room`, or an empty text. */
 struct str view_text(const struct view *v, const char *key, struct buf *room);
+/* Does the same, but leaves escapes as they are. */
+struct str view_raw(const struct view *v, const char *key);
+bool       view_has_text(const struct view *v, const char *key, struct str text);
 /* Returns 0 unless the member is a whole number. */
 uint64_t view_count(const struct view *v, const char *key);
 

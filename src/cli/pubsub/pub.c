@@ -82,7 +82,7 @@ choose_message(struct options *o)
     static const char *const ways[] = {"message", "file", "null-message", "stdin-file", "lines"};
     const char              *way    = o->operand_count > 0 ? "MESSAGE" : NULL;
     for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
-        if (options_value(o, ways[i])->flags == 0)
+        if (!options_is_typed(o, ways[i]))
             continue;
         if (way) {
             fprintf(stderr, "hearsay " NAME ": give %s%s or --%s, not both\n",
@@ -97,12 +97,12 @@ choose_message(struct options *o)
                 "one, or -l for each line of standard input\n");
         return EXIT_USAGE;
     }
-    bool has_text = options_value(o, "message")->flags > 0;
-    if (has_text || options_value(o, "null-message")->flags > 0) {
+    bool has_text = options_is_typed(o, "message");
+    if (has_text || options_is_typed(o, "null-message")) {
         o->operand[0]    = has_text ? options_text(o, "message") : "";
         o->operand_count = 1;
     }
-    const char *file = options_value(o, "file")->flags > 0 ? options_text(o, "file") : NULL;
+    const char *file = options_is_typed(o, "file") ? options_text(o, "file") : NULL;
     return !file || read_from_file(file) ? EXIT_OK : EXIT_ERROR;
 }
 

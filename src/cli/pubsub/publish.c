@@ -166,7 +166,7 @@ is_whole(const struct options *o, bool lines, bool asks)
         return false;
     }
     for (size_t i = 0; !lines && i < sizeof of_lines / sizeof *of_lines; i++)
-        if (options_value(o, of_lines[i])->flags > 0) {
+        if (options_is_typed(o, of_lines[i])) {
             cli_sayf(o, "--%s needs --lines\n", of_lines[i]);
             return false;
         }

@@ -65,7 +65,7 @@ cli_sub(int argc, char **argv)
                                 .only_retained = options_flag(&o, "retained-only")};
     /* A variable must not remove messages, and neither must the default of all topics. */
     how.removes_retained =
-        options_value(&o, "remove-retained")->flags > 0 && options_flag(&o, "remove-retained");
+        options_is_typed(&o, "remove-retained") && options_flag(&o, "remove-retained");
     if (how.removes_retained && options_value(&o, "topic")->count == 0) {
         cli_sayf(&o, "--remove-retained needs -t FILTER; for all topics, use -t '#'\n");
         return EXIT_USAGE;

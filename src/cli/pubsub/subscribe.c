@@ -510,9 +510,9 @@ warn_of_patterns(const struct listen *l)
 static const char *
 find_output(const struct options *o, const char *name)
 {
-    bool has_other = options_flag(o, "json") || options_value(o, "format")->flags > 0 ||
-                     options_value(o, "exec")->flags > 0;
-    return options_value(o, name)->flags > 0 || !has_other ? options_text(o, name) : NULL;
+    bool has_other =
+        options_flag(o, "json") || options_is_typed(o, "format") || options_is_typed(o, "exec");
+    return options_is_typed(o, name) || !has_other ? options_text(o, name) : NULL;
 }
 
 static bool

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
+#include "core/types/types_marks.h"
 
 #include <string.h>
 
@@ -330,22 +331,6 @@ choose(struct judgement *w)
 
 /* ---- what is owed above them ---- */
 
-static uint64_t
-seq_in(const struct mark *mark, uint32_t count, uint64_t stream)
-{
-    uint32_t low = 0;
-    while (low < count) {
-        uint32_t mid = low + (count - low) / 2;
-        if (mark[mid].stream == stream)
-            return mark[mid].seq;
-        if (mark[mid].stream < stream)
-            low = mid + 1;
-        else
-            count = mid;
-    }
-    return 0;
-}
-
 static const struct taken *
 taken_of(const struct judgement *w, uint64_t stream)
 {
@@ -423,7 +408,7 @@ past_in(uint64_t id, const struct stream *s, const struct witness *at, uint32_t 
     for (uint32_t i = 0; i < count; i++) {
         uint64_t            seq = s ? s->known_floor[at[i].member] : 0;
         const struct batch *gap = at[i].offer ? at[i].offer->gap : NULL;
-        uint64_t            dep = gap ? seq_in(gap->deps, gap->deps_count, id) : 0;
+        uint64_t            dep = gap ? marks_seq(gap->deps, gap->deps_count, id) : 0;
         if (dep > seq)
             seq = dep;
         if (seq < least)

@@ -314,13 +314,6 @@ latest_pick(struct gossip *g, const struct journal *j, struct mono now, uint32_t
 
 /* ---- what the PULL says ---- */
 
-static uint64_t
-seq_in(const struct mark *mark, uint32_t count, uint64_t stream)
-{
-    uint32_t i = marks_place(mark, count, stream);
-    return i < count && mark[i].stream == stream ? mark[i].seq : 0;
-}
-
 /* Notes what this PULL brings; nothing: `link` is none.  Returns the gap that has to come for what
  * is retired, if none does. */
 static struct mark
@@ -334,8 +327,8 @@ ask(struct gossip *g, const struct journal *j, uint32_t link, const struct mark 
     all->link                      = LINKS_MAX;
     for (uint32_t i = 0; i < all->count; i++) {
         struct left_out *e = &all->at[i];
-        e->is_asked =
-            is_wanted(g, e) && (all->is_extra || seq_in(mark, count, e->from.stream) < e->from.seq);
+        e->is_asked        = is_wanted(g, e) &&
+                      (all->is_extra || marks_seq(mark, count, e->from.stream) < e->from.seq);
         some |= e->is_asked && is_in_gap(l, journal_find(j, e->from.stream), e);
     }
     if (!some && all->is_extra) {

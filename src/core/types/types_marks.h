@@ -23,6 +23,14 @@ marks_place(const struct mark *at, uint32_t count, uint64_t stream)
     return low;
 }
 
+/* Returns the number that the list has for `stream`, or 0. */
+static inline uint64_t
+marks_seq(const struct mark *at, uint32_t count, uint64_t stream)
+{
+    uint32_t i = marks_place(at, count, stream);
+    return i < count && at[i].stream == stream ? at[i].seq : 0;
+}
+
 /* One reference; NULL: there are none. */
 static inline struct mark_list *
 marks_list(const struct mark *mark, uint32_t count)

@@ -509,6 +509,12 @@ config_load(struct config *c, int argc, char *const *argv, char *(*env)(const ch
     return what;
 }
 
+char *
+config_getenv_home_only(const char *name)
+{
+    return strcmp(name, "HOME") == 0 ? getenv(name) : NULL;
+}
+
 void
 config_free(struct config *c)
 {

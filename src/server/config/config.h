@@ -96,7 +96,10 @@ enum config_do {
  * back. */
 enum config_do config_load(struct config *c, int argc, char *const *argv,
                            char *(*env)(const char *), struct buf *problem);
-void           config_free(struct config *c);
+/* Stands for getenv() in a user's shell, whose variables are not meant for the broker.  Paths
+ * with ~ still need HOME. */
+char *config_getenv_home_only(const char *name);
+void  config_free(struct config *c);
 
 /* A log that was made under the literal name of its folder, or cluster, keeps it.  True: `data` is
  * the literal one now, since only there is a log. */

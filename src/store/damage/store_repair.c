@@ -42,9 +42,10 @@ static const char put_message[] =
 static const char no_stray[] = "DELETE FROM batches WHERE stream = ?1 AND first = ?2 AND lsn = ?3";
 static const char put_origin[] = "UPDATE streams SET origin = ?2 WHERE stream = ?1";
 static const char one_more[]   = "UPDATE topics SET count = count + 1 WHERE id = ?1";
-static const char not_whole[]  = "UPDATE meta SET value = min(value, ?1 - 1) WHERE name = 'whole'";
-static const char no_index[]   = "UPDATE segments SET hash = NULL"
-                                 " WHERE lsn_first <= ?2 AND lsn_last >= ?1";
+/* Notes a bare row, so that the next start looks for it. */
+static const char not_whole[] = "UPDATE meta SET value = min(value, ?1 - 1) WHERE name = 'whole'";
+static const char no_index[]  = "UPDATE segments SET hash = NULL"
+                                " WHERE lsn_first <= ?2 AND lsn_last >= ?1";
 
 /* A row of batches as far as it can be read. */
 struct row {
@@ -323,20 +324,6 @@ count_fetched(struct store *s, struct topic *topic, const struct entry *entry)
     return e;
 }
 
-/* The next start looks for it. */
-static enum err
-note_bare(struct store *s, uint64_t lsn)
-{
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(s->db, not_whole, &q);
-    if (e != ERR_OK)
-        return e;
-    sql_bind_u64(q, 1, lsn);
-    e = sql_run(s->db, q);
-    sqlite3_finalize(q);
-    return e;
-}
-
 static void
 bind_numbers(const struct repair *r, sqlite3_stmt *q, const struct entry *entry)
 {
@@ -390,7 +377,7 @@ write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
     commit_bind_text(q, m, topic);
     e = sql_run(r->s->db, q);
     if (e == ERR_OK && m->flags == MSG_DIGEST_ONLY)
-        e = note_bare(r->s, entry.lsn);
+        e = sql_exec_with(r->s->db, not_whole, entry.lsn);
     if (e == ERR_OK)
         e = eraser_on_erased(r->s, m, &entry);
     eraser_review(r->s, entry.lsn);

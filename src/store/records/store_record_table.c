@@ -200,19 +200,6 @@ scan_log(struct store *s, uint32_t topic)
     return e == ERR_OK ? took : e;
 }
 
-static enum err
-drop_newest(struct store *s, uint32_t topic)
-{
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(s->db, drop_kept, &q);
-    if (e != ERR_OK)
-        return e;
-    sql_bind_u64(q, 1, topic);
-    e = sql_run(s->db, q);
-    sqlite3_finalize(q);
-    return e;
-}
-
 /* An older release did not track missed ranges.  So its gaps count as missed, and so do the
  * messages that retention has removed since, which may have included gaps. */
 static const char find_gaps[] = "SELECT stream, first, last FROM batches WHERE flags & 4 <> 0"
@@ -250,7 +237,7 @@ catch_up(struct store *s)
     if (e == ERR_OK && topic)
         e = scan_log(s, topic->id);
     if (e == ERR_OK && topic)
-        e = drop_newest(s, topic->id);
+        e = sql_exec_with(s->db, drop_kept, topic->id);
     s->promises->is_behind = false;
     if (e == ERR_OK)
         e = record_table_save_if_changed(s);

@@ -19,14 +19,7 @@ hash_of(const struct ended *e)
 static enum err
 count_rows(struct store *s, uint64_t *count)
 {
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(s->db, "SELECT count(*) FROM ended", &q);
-    *count          = 0;
-    if (e == ERR_OK)
-        while (sql_next(s->db, q, &e))
-            *count = sql_u64(q, 0);
-    sqlite3_finalize(q);
-    return e;
+    return sql_read_number(s->db, "SELECT count(*) FROM ended", count);
 }
 
 /* Deletes the rows of streams that this broker has since retired itself, or now holds up to their

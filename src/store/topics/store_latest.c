@@ -147,13 +147,7 @@ look(struct store *s, const char *text, const struct topic *t, struct str topic,
 static enum err
 drop(struct store *s, const struct topic *t, struct str topic)
 {
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(s->db, drop_kept, &q);
-    if (e != ERR_OK)
-        return e;
-    sql_bind_u64(q, 1, t->id);
-    e = sql_run(s->db, q);
-    sqlite3_finalize(q);
+    enum err e = sql_exec_with(s->db, drop_kept, t->id);
     if (e != ERR_OK || sqlite3_changes(s->db) == 0)
         return e;
     tracef(TRACE_WARN,
