@@ -166,8 +166,7 @@ group_request_render_group(const struct group *g, struct buf *out)
     char                        time[WALL_TEXT_BYTES];
     render(out, STR("\"group\":"));
     render_text(out, group_name(g));
-    render(out, STR(",\"topic\":"));
-    render_text(out, group_filter(g));
+    render_string(out, "topic", group_filter(g));
     render_count(out, "lease_ms", o->lease_ms);
     render_count(out, "retry_ms", o->retry_ms);
     render_count(out, "attempts", o->attempts);
@@ -184,28 +183,20 @@ group_request_render_group(const struct group *g, struct buf *out)
     render_count(out, "dead", s->dead);
     render_count(out, "removed", s->removed);
     wall_text((struct wall){s->oldest_ms}, time);
-    render(out, STR(",\"oldest\":"));
-    if (s->oldest_ms != 0)
-        render_text(out, str_of(time));
-    else
-        render(out, STR("null"));
+    render_string_or_null(out, "oldest", str_of(s->oldest_ms != 0 ? time : ""));
 }
 
 void
 group_request_render_workers(const struct group_workers *workers, struct buf *out)
 {
-    char time[WALL_TEXT_BYTES];
     render(out, STR(",\"workers\":["));
     for (uint32_t i = 0; i < workers->count; i++) {
         const struct group_worker_info *w = &workers->at[i];
-        wall_text(w->since, time);
         render(out, i > 0 ? STR(",{\"worker\":") : STR("{\"worker\":"));
         render_text(out, str_of(w->name));
-        render(out, STR(",\"broker\":"));
-        render_text(out, str_of(w->broker));
+        render_string(out, "broker", str_of(w->broker));
         render_count(out, "messages", w->messages);
-        render(out, STR(",\"since\":"));
-        render_text(out, str_of(time));
+        render_time(out, "since", w->since);
         render(out, STR("}"));
     }
     render(out, STR("]"));

@@ -31,17 +31,14 @@ write_refusal(struct buf *out, const struct kept_refusal *r)
     write_member(out, STR("{\"time\":"), time);
     wall_text(r->first_at, time);
     write_member(out, STR(",\"first_time\":"), time);
-    render(out, STR(",\"count\":"));
-    render_u64(out, r->count);
+    render_count(out, "count", r->count);
     write_member(out, STR(",\"kind\":"), r->kind);
     write_member(out, STR(",\"code\":"), r->code);
     write_member(out, STR(",\"client\":"), r->client);
     write_member(out, STR(",\"user\":"), r->user);
     write_member(out, STR(",\"address\":"), r->address);
-    if (r->port != 0) {
-        render(out, STR(",\"port\":"));
-        render_u64(out, r->port);
-    }
+    if (r->port != 0)
+        render_count(out, "port", r->port);
     write_member(out, STR(",\"subject\":"), r->topic);
     write_member(out, STR(",\"detail\":"), r->text);
     render(out, STR("}"));

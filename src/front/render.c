@@ -51,11 +51,17 @@ render_mark(struct buf *out, struct mark m)
 }
 
 void
-render_count(struct buf *out, const char *key, uint64_t value)
+render_key(struct buf *out, const char *key)
 {
     render(out, STR(",\""));
     render(out, str_of(key));
     render(out, STR("\":"));
+}
+
+void
+render_count(struct buf *out, const char *key, uint64_t value)
+{
+    render_key(out, key);
     render_u64(out, value);
 }
 
@@ -64,7 +70,24 @@ render_time(struct buf *out, const char *key, struct wall time)
 {
     char text[WALL_TEXT_BYTES];
     wall_text(time, text);
-    buf_sayf(out, ",\"%s\":\"%s\"", key, text);
+    render_string(out, key, str_of(text));
+}
+
+void
+render_string(struct buf *out, const char *key, struct str text)
+{
+    render_key(out, key);
+    render_text(out, text);
+}
+
+void
+render_string_or_null(struct buf *out, const char *key, struct str text)
+{
+    render_key(out, key);
+    if (text.n > 0)
+        render_text(out, text);
+    else
+        render(out, STR("null"));
 }
 
 /* `name` is `,"body` or `,"message`. */
@@ -336,12 +359,8 @@ render_duplicate_and_due(struct buf *out, const struct receipt *r)
 {
     if (r->is_repeated)
         render(out, STR(",\"duplicate\":true"));
-    if (r->due.ms != 0) {
-        char time[WALL_TEXT_BYTES];
-        wall_text(r->due, time);
-        render(out, STR(",\"due\":"));
-        render_text(out, str_of(time));
-    }
+    if (r->due.ms != 0)
+        render_time(out, "due", r->due);
 }
 
 void

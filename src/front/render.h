@@ -24,9 +24,13 @@ void render_text(struct buf *out, struct str s);
 /* 16 hex digits with quotes: random 64-bit numbers. */
 void render_hex(struct buf *out, uint64_t value);
 void render_mark(struct buf *out, struct mark m);
-/* These two append `,"key":value` to an object that has begun. */
+/* Appends `,"key":`, for a key that needs no escapes. */
+void render_key(struct buf *out, const char *key);
+/* These four append `,"key":value` to an object that has begun. */
 void render_count(struct buf *out, const char *key, uint64_t value);
 void render_time(struct buf *out, const char *key, struct wall time);
+void render_string(struct buf *out, const char *key, struct str text);
+void render_string_or_null(struct buf *out, const char *key, struct str text); /* null if empty */
 /* Ends an answer on a JSON socket, with the key "ref" unless `ref` is empty. */
 void render_end(struct buf *out, struct str ref);
 

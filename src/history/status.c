@@ -14,14 +14,10 @@ history_render_status(const struct server *s, struct buf *out)
     if (!r.state)
         return;
     buf_sayf(out, ",\"statistics\":{\"state\":\"%s\"", r.state);
-    if (r.problem) {
-        render(out, STR(",\"problem\":"));
-        render_text(out, str_of(r.problem));
-    }
-    if (r.warning[0] != '\0') {
-        render(out, STR(",\"warning\":"));
-        render_text(out, str_of(r.warning));
-    }
+    if (r.problem)
+        render_string(out, "problem", str_of(r.problem));
+    if (r.warning[0] != '\0')
+        render_string(out, "warning", str_of(r.warning));
     render_count(out, "series", r.status.series_count);
     render_count(out, "bytes", r.status.file_bytes);
     render_count(out, "lag", r.lag);

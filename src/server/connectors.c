@@ -34,19 +34,11 @@ server_next_connector(const struct server *s, const struct connector **at,
 }
 
 static void
-render_text_or_null(struct buf *out, const char *key, struct str text)
-{
-    buf_sayf(out, ",\"%s\":%s", key, text.n > 0 ? "" : "null");
-    if (text.n > 0)
-        render_text(out, text);
-}
-
-static void
 render_time_or_null(struct buf *out, const char *key, struct wall time, bool is_known)
 {
     char text[WALL_TEXT_BYTES];
     wall_text(time, text);
-    render_text_or_null(out, key, is_known ? str_of(text) : STR(""));
+    render_string_or_null(out, key, is_known ? str_of(text) : STR(""));
 }
 
 void
@@ -54,10 +46,10 @@ connector_render(struct buf *out, const struct connector_report *r, struct str r
 {
     render(out, STR("{\"kind\":"));
     render_text(out, str_of(r->kind));
-    render_text_or_null(out, "name", str_of(r->name));
-    render_text_or_null(out, "target", str_of(r->target));
-    render_text_or_null(out, "state", str_of(connector_state_name(r->state)));
-    render_text_or_null(out, "broker", r->broker);
+    render_string_or_null(out, "name", str_of(r->name));
+    render_string_or_null(out, "target", str_of(r->target));
+    render_string_or_null(out, "state", str_of(connector_state_name(r->state)));
+    render_string_or_null(out, "broker", r->broker);
     render_count(out, "backlog", r->backlog);
     if (r->oldest_ms > 0)
         render_count(out, "oldest_ms", r->oldest_ms);
@@ -68,7 +60,7 @@ connector_render(struct buf *out, const struct connector_report *r, struct str r
     render_count(out, "dead", r->dead);
     render_count(out, "removed", r->removed);
     render_count(out, "failures", r->failures);
-    render_text_or_null(out, "last_error", str_of(r->last_error));
+    render_string_or_null(out, "last_error", str_of(r->last_error));
     render_time_or_null(out, "last_error_time", r->last_error_time, *r->last_error != '\0');
     if (strcmp(r->kind, "alarm") == 0 && r->state != CONNECTOR_STANDBY) {
         render_count(out, "watched_topics", r->watched_topics);

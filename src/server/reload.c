@@ -238,8 +238,7 @@ server_render_config(const struct server *s, struct buf *out)
         }
         render(out, STR("\"name\":"));
         render_text(out, e->name);
-        render(out, STR(",\"value\":"));
-        render_text(out, e->shown);
+        render_string(out, "value", e->shown);
         buf_sayf(out, ",\"source\":\"%s\"", source_name[e->given.source]);
         if (e->given.line > 0)
             buf_sayf(out, ",\"line\":%d", e->given.line);

@@ -180,8 +180,7 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
     buf_sayf(&a->body, "%s,\"since\":\"%s\",\"alarm\":\"%s\",\"topic\":",
              is_on ? ALARM_STATE_ON : ALARM_STATE_OFF, time, a->name);
     render_text(&a->body, topic);
-    render(&a->body, STR(",\"message\":"));
-    render_text(&a->body, buf_str(&a->topic));
+    render_string(&a->body, "message", buf_str(&a->topic));
     render(&a->body, is_on && counts_as_on(r) ? STR(",\"reminder\":true}") : STR("}"));
     buf_reset(&a->topic);
     buf_sayf(&a->topic, ALARM_TOPICS "%s/%.*s", a->name, STR_ARG(topic));

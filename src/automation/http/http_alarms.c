@@ -92,10 +92,8 @@ on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *pa
     render(&body, STR(","));
     if (http_mutes_render(c, &body) == 0)
         body.n = bytes;
-    if (next.n > 0) {
-        render(&body, STR(",\"next\":"));
-        render_text(&body, next);
-    }
+    if (next.n > 0)
+        render_string(&body, "next", next);
     render(&body, STR("}\n"));
     http_reply_json(c, h, buf_str(&body));
     buf_fini(&body);

@@ -276,10 +276,8 @@ section_render_kind(const char *kind, struct buf *out)
             buf_sayf(out, ",\"default\":\"%s\"", o->fallback);
         if (o->least)
             buf_sayf(out, ",\"min\":\"%s\",\"max\":\"%s\"", o->least, o->most);
-        if (o->help) {
-            render(out, STR(",\"help\":"));
-            render_text(out, str_of(o->help));
-        }
+        if (o->help)
+            render_string(out, "help", str_of(o->help));
         render(out, STR("}"));
     }
 }

@@ -92,10 +92,8 @@ list_section(const struct server *s, const struct config_section *section, struc
         render(out, STR(",\"version\":"));
         render_hex(out, server_section_version(s, str_of(section->kind), name));
     }
-    if (error) {
-        render(out, STR(",\"error\":"));
-        render_text(out, str_of(error));
-    }
+    if (error)
+        render_string(out, "error", str_of(error));
     render(out, STR(",\"options\":"));
     section_render_options(section, out);
     render(out, STR(",\"text\":"));
@@ -137,10 +135,8 @@ server_list_sections(const struct server *s, struct buf *out)
         list_section(s, all.at[i], out);
     }
     render(out, STR("]"));
-    if (shared_obstacle(s)) {
-        render(out, STR(",\"not_sharing\":"));
-        render_text(out, str_of(shared_obstacle(s)));
-    }
+    if (shared_obstacle(s))
+        render_string(out, "not_sharing", str_of(shared_obstacle(s)));
     render(out, STR("}"));
     config_sections_free(&all);
 }

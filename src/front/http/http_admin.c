@@ -16,25 +16,10 @@
 /* ---- /cluster ---- */
 
 static void
-field(struct buf *out, const char *name)
-{
-    render(out, STR(",\""));
-    render(out, str_of(name));
-    render(out, STR("\":"));
-}
-
-static void
 flag(struct buf *out, const char *name, bool value)
 {
-    field(out, name);
+    render_key(out, name);
     render(out, value ? STR("true") : STR("false"));
-}
-
-static void
-number(struct buf *out, const char *name, uint64_t value)
-{
-    field(out, name);
-    render_u64(out, value);
 }
 
 /* "address":…,"host":…,"nonce":… */
@@ -45,9 +30,8 @@ identity(struct buf *out, const struct addr *addr, struct str host, uint64_t non
     addr_text(addr, text);
     render(out, STR("\"address\":"));
     render_text(out, str_of(text));
-    field(out, "host");
-    render_text(out, host);
-    field(out, "nonce");
+    render_string(out, "host", host);
+    render_key(out, "nonce");
     if (nonce == 0)
         render(out, STR("null"));
     else
@@ -57,7 +41,7 @@ identity(struct buf *out, const struct addr *addr, struct str host, uint64_t non
 static void
 number_or_null(struct buf *out, const char *name, uint64_t value)
 {
-    field(out, name);
+    render_key(out, name);
     if (value == CLUSTER_UNKNOWN)
         render(out, STR("null"));
     else
@@ -70,7 +54,7 @@ links(struct buf *out, const struct cluster_view *v, uint32_t who)
 {
     char text[ADDR_TEXT_BYTES];
     bool any = false;
-    field(out, "links");
+    render_key(out, "links");
     render(out, STR("["));
     for (uint32_t i = 0; i < v->member_count; i++) {
         if (!(who & 1u << i))
@@ -86,7 +70,7 @@ links(struct buf *out, const struct cluster_view *v, uint32_t who)
 static void
 members(struct buf *out, const struct cluster_view *v)
 {
-    field(out, "members");
+    render_key(out, "members");
     render(out, STR("["));
     for (uint32_t i = 0; i < v->member_count; i++) {
         const struct cluster_member *m = &v->member[i];
@@ -103,8 +87,7 @@ members(struct buf *out, const struct cluster_view *v)
         links(out, v, m->links);
         number_or_null(out, "lag", m->lag);
         number_or_null(out, "heard_ms", m->heard_ms);
-        field(out, "health");
-        render_text(out, str_of(cluster_member_health(m)));
+        render_string(out, "health", str_of(cluster_member_health(m)));
         render(out, STR("}"));
     }
     render(out, STR("]"));
@@ -113,7 +96,7 @@ members(struct buf *out, const struct cluster_view *v)
 static void
 coordinator(struct buf *out, const struct cluster_view *v)
 {
-    field(out, "coordinator");
+    render_key(out, "coordinator");
     if (!v->has_coordinator) {
         render(out, STR("null"));
     } else {
@@ -121,20 +104,19 @@ coordinator(struct buf *out, const struct cluster_view *v)
         identity(out, &v->coordinator.addr, v->coordinator.host, v->coordinator.nonce);
         render(out, STR("}"));
     }
-    number(out, "epoch", v->epoch);
-    field(out, "election");
-    render_text(out, str_of(v->election));
+    render_count(out, "epoch", v->epoch);
+    render_string(out, "election", str_of(v->election));
 }
 
 static void
 heads(struct buf *out, const struct vector *v)
 {
-    field(out, "heads");
+    render_key(out, "heads");
     render(out, STR("["));
     for (uint32_t i = 0; i < v->count; i++) {
         render(out, i > 0 ? STR(",{\"stream\":") : STR("{\"stream\":"));
         render_hex(out, v->at[i].stream);
-        number(out, "head", v->at[i].seq);
+        render_count(out, "head", v->at[i].seq);
         render(out, STR("}"));
     }
     render(out, STR("]"));
@@ -147,23 +129,13 @@ mqtt(struct buf *out, const struct server *s)
     struct mqtt_counts n = mqtt_server_counts(server_mqtt(s));
     render(out, STR(",\"mqtt\":{\"clients\":"));
     render_u64(out, n.clients);
-    number(out, "sessions", n.sessions);
-    number(out, "filters", n.filters);
-    number(out, "dropped", n.refused_messages + n.too_long + n.expired);
-    number(out, "refused", n.refused_messages);
-    number(out, "too_long", n.too_long);
-    number(out, "expired", n.expired);
+    render_count(out, "sessions", n.sessions);
+    render_count(out, "filters", n.filters);
+    render_count(out, "dropped", n.refused_messages + n.too_long + n.expired);
+    render_count(out, "refused", n.refused_messages);
+    render_count(out, "too_long", n.too_long);
+    render_count(out, "expired", n.expired);
     render(out, STR("}"));
-}
-
-static void
-text_or_null(struct buf *out, const char *name, struct str text)
-{
-    field(out, name);
-    if (text.n > 0)
-        render_text(out, text);
-    else
-        render(out, STR("null"));
 }
 
 static void
@@ -172,13 +144,13 @@ render_reload(struct buf *out, const struct server *s)
     struct reload_result last = server_last_reload(s);
     char                 time[WALL_TEXT_BYTES];
     if (server_count_kept_settings(s) > 0)
-        number(out, "kept_settings", server_count_kept_settings(s));
+        render_count(out, "kept_settings", server_count_kept_settings(s));
     if (last.problem[0] == '\0')
         return;
     wall_text(last.time, time);
     render(out, STR(",\"refused_reload\":{\"time\":"));
     render_text(out, str_of(time));
-    text_or_null(out, "problem", str_of(last.problem));
+    render_string_or_null(out, "problem", str_of(last.problem));
     render(out, STR("}"));
 }
 
@@ -195,33 +167,33 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     buf_reset(out);
     render(out, STR("{\"cluster\":"));
     render_text(out, facts->cluster);
-    field(out, "version");
-    render_text(out, facts->version);
+    render_string(out, "version", facts->version);
     render(out, STR(",\"self\":{"));
     identity(out, &facts->self, facts->host, v.self->nonce);
     render(out, STR("}"));
     flag(out, "ready", v.ready.kind == READINESS_READY);
-    number(out, "missing", v.ready.missing);
-    field(out, "disk");
-    render_text(out, str_of(v.ready.disk_hangs ? "hanging" : v.disk_works ? "ok" : "full"));
-    number(out, "lamport", v.lamport);
-    number(out, "stamp", v.stamp);
+    render_count(out, "missing", v.ready.missing);
+    render_string(out, "disk",
+                  str_of(v.ready.disk_hangs ? "hanging"
+                         : v.disk_works     ? "ok"
+                                            : "full"));
+    render_count(out, "lamport", v.lamport);
+    render_count(out, "stamp", v.stamp);
     coordinator(out, &v);
     members(out, &v);
     heads(out, server_vector(s));
-    number(out, "lack", v.lack);
-    number(out, "retained", server_totals(s).retained);
+    render_count(out, "lack", v.lack);
+    render_count(out, "retained", server_totals(s).retained);
     mqtt(out, s);
     server_render_connectors(s, out);
     LAYERS_EACH (l, s, render_status)
         l->render_status(s, out);
     if (server_open_warning(s)) {
-        field(out, "warning");
-        render_text(out, str_of(server_open_warning(s)));
+        render_string(out, "warning", str_of(server_open_warning(s)));
     }
     render_reload(out, s);
     if (v.engine.n > 0) {
-        field(out, "engine");
+        render_key(out, "engine");
         render(out, v.engine);
     }
     render(out, STR("}\n"));
@@ -346,7 +318,7 @@ http_readyz(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     buf_reset(&h->text);
     http_problem_text(c, &h->as, &h->text, &p, (struct mark){0});
     h->text.n -= strlen("}\n"); /* it has one member more */
-    number(&h->text, "missing", r.missing);
+    render_count(&h->text, "missing", r.missing);
     render(&h->text, STR("}\n"));
     http_reply(c, h,
                &(struct http_said){.status = 503, .type = HTTP_PROBLEM, .body = buf_str(&h->text)});

@@ -415,8 +415,7 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
     }
     render(&call->body, STR("{\"settled\":"));
     render_u64(&call->body, s.done);
-    render(&call->body, STR(",\"already_done\":"));
-    render_u64(&call->body, s.already);
+    render_count(&call->body, "already_done", s.already);
     render(&call->body, STR("}\n"));
     return wait_for_disk(c, h, s.done > 0 ? server_group_write(c, g, HTTP_REF_CALL) : ERR_NOTFOUND);
 }

@@ -158,10 +158,8 @@ send_page(struct conn *c, struct range_page *p, const struct range_result *resul
     struct http_conn *h   = conn_state(c);
     struct buf       *out = &p->body;
     render(out, STR("],\"gaps\":[]"));
-    if (result->unreadable > 0) {
-        render(out, STR(",\"unreadable\":"));
-        render_u64(out, result->unreadable);
-    }
+    if (result->unreadable > 0)
+        render_count(out, "unreadable", result->unreadable);
     if (p->has_more) {
         uint32_t left = result->last_found > p->count ? result->last_found : p->left;
         buf_sayf(out, ",\"next\":\"%lld.%u.", (long long)p->now.ms, left > 0 ? left - p->count : 0);

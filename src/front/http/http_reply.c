@@ -201,18 +201,14 @@ http_problem_text(struct conn *c, const struct http_reply_as *as, struct buf *ou
     if (as->is_influx) { /* some parsers of Grafana need "message" first */
         render(out, STR("\"message\":"));
         render_text(out, str_of(p->detail));
-        render(out, STR(",\"error\":"));
-        render_text(out, str_of(p->detail));
+        render_string(out, "error", str_of(p->detail));
         render(out, STR(","));
     }
     render(out, STR("\"type\":\"about:blank\",\"title\":"));
     render_text(out, str_of(http_status_text(p->status)));
-    render(out, STR(",\"status\":"));
-    render_u64(out, p->status);
-    render(out, STR(",\"code\":"));
-    render_text(out, str_of(p->code));
-    render(out, STR(",\"detail\":"));
-    render_text(out, str_of(p->detail));
+    render_count(out, "status", p->status);
+    render_string(out, "code", str_of(p->code));
+    render_string(out, "detail", str_of(p->detail));
     if (m.stream != 0) {
         render(out, STR(",\"id\":"));
         render_mark(out, m);

@@ -143,8 +143,7 @@ begin_item(struct buf *out, const struct inquiry_row *row, const struct inquired
 {
     separate_item(out);
     render(out, str_cut(row->object, 0, row->object.n - 1));
-    render(out, STR(",\"broker\":"));
-    render_text(out, str_of(from->name));
+    render_string(out, "broker", str_of(from->name));
 }
 
 static void
@@ -211,8 +210,7 @@ on_sessions(struct conn *c, const struct inquiry *q, const struct inquired_broke
         render_u64(out, next);
     else
         render(out, STR("null"));
-    render(out, STR(",\"total\":"));
-    render_u64(out, total);
+    render_count(out, "total", total);
     send_answer(c, q, broker, count);
 }
 

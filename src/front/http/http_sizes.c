@@ -22,10 +22,8 @@ const struct http_params http_sizes_params = {HTTP_ROWS(rows)};
 static void
 render_sums(struct buf *out, uint64_t messages, uint64_t bytes)
 {
-    render(out, STR(",\"messages\":"));
-    render_u64(out, messages);
-    render(out, STR(",\"bytes\":"));
-    render_u64(out, bytes);
+    render_count(out, "messages", messages);
+    render_count(out, "bytes", bytes);
     render(out, STR("}"));
 }
 

@@ -100,8 +100,7 @@ render_refusal(struct buf *out, const struct group_refusal *w, struct str ref)
 {
     render(out, STR("{\"type\":\"error\",\"code\":"));
     render_text(out, str_of(w->code));
-    render(out, STR(",\"error\":"));
-    render_text(out, str_of(w->why));
+    render_string(out, "error", str_of(w->why));
     render_end(out, ref);
 }
 
@@ -374,8 +373,7 @@ settle_messages(struct conn *c, struct json_conn *j, const struct group_request 
     buf_init(&line, 0);
     render(&line, STR("{\"type\":\"settled\",\"settled\":"));
     render_u64(&line, s.done);
-    render(&line, STR(",\"already_done\":"));
-    render_u64(&line, s.already);
+    render_count(&line, "already_done", s.already);
     render_end(&line, r->ref);
     enum err e = s.done > 0 ? server_group_write(c, g, j->pending_next) : ERR_NOTFOUND;
     e          = wait_for_disk(c, j, e, &line, r->ref);

@@ -72,10 +72,8 @@ write_body(struct buf *out, const struct mqtt_session *s, const char *left_code)
         buf_sayf(out, "{\"event\":\"disconnected\",\"online\":0,\"reason\":\"%s\"", left_code);
     else
         render(out, STR("{\"event\":\"connected\",\"online\":1"));
-    render(out, STR(",\"client\":"));
-    render_text(out, str_of(client));
-    render(out, STR(",\"user\":"));
-    render_text(out, mqtt_owner_name(&s->ownership.owner));
+    render_string(out, "client", str_of(client));
+    render_string(out, "user", mqtt_owner_name(&s->ownership.owner));
     buf_sayf(out, ",\"address\":\"%s\"}", s->visit.address);
 }
 

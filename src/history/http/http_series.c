@@ -146,10 +146,8 @@ send_series(struct conn *c, struct series_request *r)
     if (r->writer.format == SERIES_JSON) {
         if (omitted > 0)
             buf_sayf(&r->body, ",\"omitted\":%u", omitted);
-        if (r->unreadable > 0) {
-            render(&r->body, STR(",\"unreadable\":"));
-            render_u64(&r->body, r->unreadable);
-        }
+        if (r->unreadable > 0)
+            render_count(&r->body, "unreadable", r->unreadable);
         render(&r->body, STR(",\"cursor\":\""));
         render(&r->body, cursor);
         render(&r->body, STR("\"}\n"));

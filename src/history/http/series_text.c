@@ -211,10 +211,8 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
     if (index == 0) {
         render(out, w->has_series ? STR(",{\"topic\":") : STR("{\"topic\":"));
         render_text(out, topic_of(set, w->series));
-        if (set->field_count > 1) {
-            render(out, STR(",\"field\":"));
-            render_text(out, set->field[w->series % set->field_count]);
-        }
+        if (set->field_count > 1)
+            render_string(out, "field", set->field[w->series % set->field_count]);
         if (w->courses)
             write_whole_range(w, course_of(w, set, w->series), out);
         render(out, STR(",\"points\":["));

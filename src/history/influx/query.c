@@ -158,8 +158,7 @@ end_statement(struct influx_query *q)
     q->index++;
     if (influx_has_failed(q->top)) {
         q->out.n = q->shared->answer_from;
-        render(&q->out, STR(",\"error\":"));
-        render_text(&q->out, str_of(q->shared->problem));
+        render_string(&q->out, "error", str_of(q->shared->problem));
         for (; q->index < q->script->count; q->index++)
             buf_sayf(&q->out, "},{\"statement_id\":%u,\"error\":\"not executed\"", q->index);
     } else {

@@ -366,10 +366,8 @@ render_difference(void *items, const struct difference *d)
     static const char *const how_name[] = {"differs", "only_here", "only_there"};
     render(items, STR(",{\"kind\":"));
     render_text(items, d->kind);
-    render(items, STR(",\"name\":"));
-    render_text(items, d->name);
-    render(items, STR(",\"broker\":"));
-    render_text(items, str_of(d->broker));
+    render_string(items, "name", d->name);
+    render_string(items, "broker", str_of(d->broker));
     buf_sayf(items, ",\"how\":\"%s\",\"text\":", how_name[d->how]);
     render_text(items, str_of(d->text));
     render(items, STR("}"));

@@ -32,21 +32,6 @@ struct listing {
 
 /* ---- one row ---- */
 
-static void
-add_text(struct buf *out, struct str name, struct str text)
-{
-    render(out, name);
-    render_text(out, text);
-}
-
-static void
-add_time(struct buf *out, struct str name, struct wall time)
-{
-    char text[WALL_TEXT_BYTES];
-    wall_text(time, text);
-    add_text(out, name, str_of(text));
-}
-
 /* Begins a row.  Returns false instead if the client does not match the search. */
 static bool
 begin_row(struct listing *l, struct str client, struct str user, const struct mqtt_visit *v)
@@ -58,17 +43,18 @@ begin_row(struct listing *l, struct str client, struct str user, const struct mq
         return false;
     buf_reset(out);
     buf_reset(&l->filters);
-    add_text(out, STR("{\"client\":"), client);
-    add_text(out, STR(",\"user\":"), user);
+    render(out, STR("{\"client\":"));
+    render_text(out, client);
+    render_string(out, "user", user);
     if (v->version != 0) {
-        add_text(out, STR(",\"address\":"), str_of(v->address));
+        render_string(out, "address", str_of(v->address));
         buf_sayf(out, ",\"websocket\":%s,\"version\":%u,\"keep_alive\":%u",
                  v->is_websocket ? "true" : "false", v->version, v->keep_alive_s);
-        add_time(out, STR(",\"connected_at\":"), v->connected_at);
+        render_time(out, "connected_at", v->connected_at);
     }
     if (v->left_code) {
-        add_time(out, STR(",\"left_at\":"), v->left_at);
-        add_text(out, STR(",\"left_reason\":"), str_of(v->left_code));
+        render_time(out, "left_at", v->left_at);
+        render_string(out, "left_reason", str_of(v->left_code));
     }
     return true;
 }

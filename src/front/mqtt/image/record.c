@@ -52,10 +52,8 @@ image_put_record(struct buf *out, const struct session_image *image)
     render(out, STR("{\"client\":"));
     render_text(out, image->client);
     render_count(out, "expiry", image->expiry_s);
-    if (image->owner.bytes > 0) {
-        render(out, STR(",\"user\":"));
-        render_text(out, mqtt_owner_name(&image->owner));
-    }
+    if (image->owner.bytes > 0)
+        render_string(out, "user", mqtt_owner_name(&image->owner));
     if (image->flags & SESSION_MOVED)
         render_count(out, "stamp", image->stamp);
     put_flag(out, "forked", image->flags & SESSION_FORKED);

@@ -152,13 +152,10 @@ publish_record(const struct mqtt_share *s, struct str origin, const struct share
     render(line, STR("\n"));
     render(body, STR("{\"share\":"));
     render_text(body, s->name);
-    render(body, STR(",\"broker\":"));
-    render_text(body, origin);
+    render_string(body, "broker", origin);
     if (!is_progress) {
-        render(body, STR(",\"members\":"));
-        render_u64(body, r->members);
-        render(body, STR(",\"sessions\":"));
-        render_u64(body, r->sessions);
+        render_count(body, "members", r->members);
+        render_count(body, "sessions", r->sessions);
     }
     if (!is_progress && !r->is_older)
         render(body, STR(",\"claims\":true"));
