@@ -132,12 +132,6 @@ check_client_id(struct str value)
 }
 
 static const char *
-check_status_topic(struct str value)
-{
-    return topic_problem(value);
-}
-
-static const char *
 check_tls_name(struct str value)
 {
     return value.n <= UINT8_MAX && is_visible_ascii(value) && !str_holds(value, STR(","))
@@ -167,7 +161,7 @@ static const struct section_option options[] = {
     {"queue-qos0", SECTION_FLAG, AT(settings.queues_qos0), .fallback = "yes"},
     {"retain", SECTION_FLAG, AT(settings.has_retain), .fallback = "yes"},
     {"resend-retained", SECTION_FLAG, AT(settings.resends_retained), .fallback = "yes"},
-    {"status-topic", SECTION_TEXT, AT(settings.status_topic), .check = check_status_topic},
+    {"status-topic", SECTION_TEXT, AT(settings.status_topic), .check = topic_problem},
     {"clean-session", SECTION_FLAG, AT(settings.is_clean)},
     {"connect-properties", SECTION_FLAG, AT(has_connect_properties), .fallback = "yes"},
     {"client-id", SECTION_TEXT, AT(settings.client_id), .check = check_client_id},

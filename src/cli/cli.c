@@ -6,6 +6,7 @@
 #include "cli/find_broker.h"
 #include "cli/layers.h"
 #include "cli/local_admin.h"
+#include "io/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -241,9 +242,7 @@ cli_finish(const char *command)
 uint64_t
 cli_now_ms(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+    return mono_now().ms;
 }
 
 bool

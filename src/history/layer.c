@@ -30,26 +30,12 @@ commit_start(struct server *s)
 }
 
 static void
-run_turn(struct server *s)
-{
-    if (s->statistician)
-        statistician_review_history(s);
-}
-
-static void
 run_tick(struct server *s)
 {
     const struct embedded *e = s->embedded;
     bool has_room = (e->disk.has_room && !e->disk.is_scarce) || e->deleting.awaits_statistics;
     if (s->statistician)
         statistician_tick(s, has_room, e->disk.free_bytes);
-}
-
-static void
-apply_options(struct server *s)
-{
-    if (s->statistician)
-        statistician_apply_options(s);
 }
 
 static void
@@ -74,9 +60,9 @@ const struct layer history_layer = {
     .prepare_folder   = statistician_unpack_backup,
     .load             = load_files,
     .start            = commit_start,
-    .turn             = run_turn,
+    .turn             = statistician_review_history,
     .tick             = run_tick,
-    .apply_options    = apply_options,
+    .apply_options    = statistician_apply_options,
     .on_reloaded      = review_limits,
     .on_batch_stored  = statistician_on_batch,
     .on_overdue_hold  = statistician_on_overdue_hold,

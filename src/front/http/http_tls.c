@@ -21,12 +21,6 @@ front_bytes(struct conn *c, struct str s)
     return ERR_PROTO;
 }
 
-static void
-front_end(struct conn *c)
-{
-    conn_finish(c);
-}
-
 static enum err
 front_resume(struct conn *c)
 {
@@ -43,8 +37,8 @@ front_close(struct conn *c)
 const struct front front_tls = {
     .name     = "tls",
     .bytes    = front_bytes,
-    .end      = front_end,
+    .end      = conn_finish,
     .resume   = front_resume,
-    .deadline = front_end,
+    .deadline = conn_finish,
     .close    = front_close,
 };

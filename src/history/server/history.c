@@ -54,6 +54,8 @@ is_outage_made_up(const struct server *s)
 void
 statistician_review_history(struct server *s)
 {
+    if (!s->statistician)
+        return;
     struct history *h = &s->statistician->history;
     if (!broker_has_caught_up(server_broker(s))) {
         h->is_refilling |= h->phase != HISTORY_AWAITS_LOG;

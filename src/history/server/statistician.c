@@ -568,6 +568,8 @@ statistician_apply_options(struct server *s)
 {
     struct statistician *x       = s->statistician;
     struct buf           problem = {0};
+    if (!x)
+        return;
     blob_drop(x->rules);
     x->rules = reading_rules_new(s->config->topics.rule, s->config->topics.count);
     if (!are_limits_confirmed(s))

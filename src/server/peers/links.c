@@ -349,12 +349,6 @@ peer_bytes(struct conn *c, struct str bytes)
     return e;
 }
 
-static void
-peer_end(struct conn *c)
-{
-    conn_finish(c);
-}
-
 static enum err
 peer_resume(struct conn *c)
 {
@@ -380,12 +374,6 @@ peer_awaited(struct conn *c, uint64_t ref, bool reached, uint32_t copies)
     (void)ref;
     (void)reached;
     (void)copies;
-}
-
-static void
-peer_ready(struct conn *c, struct sub *sub)
-{
-    server_unsubscribe(c, sub);
 }
 
 static void
@@ -796,11 +784,11 @@ const struct front front_peer = {
     .name     = "peer",
     .open     = peer_open,
     .bytes    = peer_bytes,
-    .end      = peer_end,
+    .end      = conn_finish,
     .resume   = peer_resume,
     .answer   = peer_answer,
     .awaited  = peer_awaited,
-    .ready    = peer_ready,
+    .ready    = server_unsubscribe,
     .deadline = peer_deadline,
     .close    = peer_closed,
 };
