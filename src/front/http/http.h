@@ -75,8 +75,9 @@ enum http_stage { HTTP_HEAD, HTTP_BODY, HTTP_WHOLE, HTTP_LINES };
 enum http_timer { HTTP_TIMER_NONE, HTTP_TIMER_HEAD, HTTP_TIMER_BODY, HTTP_TIMER_POLL };
 
 /* The events of a solo call that does not answer at once.  Its handler sets h->call, and perhaps
- * h->call_state.  The answer ends the call, and so does a handler that returns BUSY.  The members
- * are those of struct front (front.h); a call needs only those that it has asked for. */
+ * h->call_state.  The answer ends the call, and so does a handler that returns BUSY.  Each callback
+ * has the meaning of the one with its name in struct front (front.h).  A call sets only the
+ * callbacks for the events that it has requested. */
 struct solo_call {
     /* Gets the outcome of each publish with HTTP_REF_CALL. */
     void (*answer)(struct conn *c, struct http_conn *h, const struct outcome *o);

@@ -28,8 +28,9 @@ struct peer_queue {
     size_t      bytes;       /* bytes that remain to be sent */
     size_t      at;          /* payload bytes of the first frame that have already left in slices */
     bool        slices;      /* the peer understands PART; the owner of the queue sets this */
-    /* Frames with SEND_GROUP overtake all others that have not begun to leave. The owner sets this
-     * while the peer is behind, since that peer cannot give its work back until it has them. */
+    /* Frames with SEND_GROUP overtake all others that have not begun to leave. The link that owns
+     * the queue sets this flag while its peer is behind, because the peer cannot give its work back
+     * until it has received those frames. */
     bool prefers_groups;
 };
 

@@ -242,9 +242,9 @@ mqtt_session_review(struct mqtt_session *s)
 {
     if (s->ownership.rival == RIVAL_NONE || !server_has_caught_up(s->server))
         return;
-    /* Stamps decide who keeps the session, but Lamport times decide which record stays.  That may
-     * be ours, so it needs its cursor before the checkpoint passes the session, as in a handover.
-     */
+    /* Stamps decide who keeps the session, but Lamport times decide which record stays.  The record
+     * of this broker may be the one that stays.  So the broker writes the cursor into that record
+     * before the checkpoint passes the session, as it does in a handover. */
     if (s->ownership.rival == RIVAL_NEWER && s->ownership.state == OWNED_AWAY &&
         s->position.state == POSITION_DUE)
         (void)!mqtt_records_flush_session(s);

@@ -295,8 +295,9 @@ await_page(struct conn *c, struct retained_sender *r)
     return true;
 }
 
-/* Has the client got messages elsewhere that are still on their way to this log?  A repeat would
- * then replace them with older states, and normal delivery would skip them when they arrive. */
+/* Returns true if another broker has sent the client messages that this log still lacks.  If this
+ * broker repeated its retained messages now, the client would end up with older states, because
+ * normal delivery skips the newer messages when they arrive. */
 static bool
 is_repeat_premature(const struct mqtt_session *s)
 {
