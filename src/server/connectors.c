@@ -1,7 +1,6 @@
 /* connectors.c - the list of a broker's bridges and hooks, and their reports as JSON. */
 #include "front/connectors.h"
 
-#include "core/types/types_text.h"
 #include "front/render.h"
 #include "server/sections/announcements.h"
 #include "server/server_private.h"

@@ -1,6 +1,5 @@
 #include "store/store_start.h"
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "base/trace.h"
 

@@ -3,7 +3,6 @@
 #include "base/utf8.h"
 #include "cli/data/csv_cell.h"
 #include "cli/print/plain.h"
-#include "core/types/types_text.h"
 #include "history/decode/body_fields.h"
 #include "history/decode/line_protocol.h"
 

@@ -4,7 +4,6 @@
 #include "core/types/types_text.h"
 #include "front/http/hosts.h"
 #include "front/http/http.h"
-#include "front/http/origin.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "core/topics/filter.h"
-#include "core/types/types_text.h"
 #include "front/decimal.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"

@@ -7,7 +7,6 @@
 #include "history/http/http_correction.h"
 
 #include "base/mem.h"
-#include "core/types/types_text.h"
 #include "front/http/http_form.h"
 #include "front/http/http_removal.h"
 #include "history/server/renames.h"

@@ -24,7 +24,6 @@
 #include "core/types/types_frame.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
-#include "front/inquiry.h"
 #include "server/core_access.h"
 #include "server/services.h"
 

@@ -9,7 +9,6 @@
 #include "server/access/access.h"
 #include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
-#include "server/peers/server_take.h"
 
 enum { REQUEST_US = 5 }; /* roughly, for budget_is_spent() */
 

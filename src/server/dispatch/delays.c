@@ -22,7 +22,6 @@
 #include "server/dispatch/delays.h"
 
 #include "base/check.h"
-#include "base/digits.h"
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"

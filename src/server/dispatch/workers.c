@@ -10,7 +10,6 @@
  * are written as "BYTES TEXT ". */
 #include "server/dispatch/workers.h"
 
-#include "base/check.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
 #include "front/access.h"

@@ -2,7 +2,6 @@
  * (core/types/types_compare.h) or by key prefix. */
 #include "store/read/store_reader.h"
 
-#include "base/blob.h"
 #include "base/mem.h"
 #include "base/trace.h"
 #include "store/records/store_record_table.h"

@@ -15,7 +15,6 @@
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/snapshot.h"
 #include "front/mqtt/persist/save.h"
-#include "front/mqtt/remote/claim.h"
 #include "front/render.h"
 
 #include <inttypes.h>
