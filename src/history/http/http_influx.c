@@ -134,13 +134,15 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
 
 enum { QUERY, DATABASE, EPOCH, VALUES };
 static const struct http_param rows[] = {
-    [QUERY] = HTTP_PARAM(
-        "q", SPACED, "statements in InfluxQL; a POST may have the parameters in a form instead"),
-    [DATABASE] = HTTP_PARAM("db", SPACED, "any name"),
+    [QUERY]    = HTTP_PARAM("q", SPACED,
+                            "statements in InfluxQL; a POST may have the parameters in a form instead",
+                            .is_single = true),
+    [DATABASE] = HTTP_PARAM("db", SPACED, "any name", .is_single = true),
     [EPOCH]    = HTTP_PARAM("epoch", SPACED,
                             "ns, u, ms, s, m or h: times are numbers "
                                "of this unit, and not RFC 3339"),
-    [VALUES]   = HTTP_PARAM("params", SPACED, "a JSON object with the value of each $NAME"),
+    [VALUES]   = HTTP_PARAM("params", SPACED, "a JSON object with the value of each $NAME",
+                            .is_single = true),
     HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
     HTTP_PARAM("p", RAW, "the user's secret"),
 };

@@ -374,19 +374,23 @@ static const struct solo_call write_call = {.answer = on_stored,
 
 enum { DATABASE, POLICY, PRECISION };
 static const struct http_param rows[] = {
-    [DATABASE]  = HTTP_PARAM("db", SPACED, "the database", BOUNDS, .is_required = true),
-    [POLICY]    = HTTP_PARAM("rp", SPACED, "the retention policy; the default is autogen", BOUNDS),
+    [DATABASE] =
+        HTTP_PARAM("db", SPACED, "the database", BOUNDS, .is_single = true, .is_required = true),
+    [POLICY]    = HTTP_PARAM("rp", SPACED, "the retention policy; the default is autogen", BOUNDS,
+                             .is_single = true),
     [PRECISION] = HTTP_PARAM("precision", SPACED,
-                             "the unit of the times: ns (the default), us, ms, s, m or h", BOUNDS),
+                             "the unit of the times: ns (the default), us, ms, s, m or h", BOUNDS,
+                             .is_single = true),
     HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
     HTTP_PARAM("p", RAW, "the user's secret"),
 };
 static const struct http_param bucket_rows[] = {
-    [DATABASE] =
-        HTTP_PARAM("bucket", SPACED, "DATABASE or DATABASE/POLICY", BOUNDS, .is_required = true),
+    [DATABASE]  = HTTP_PARAM("bucket", SPACED, "DATABASE or DATABASE/POLICY", BOUNDS,
+                             .is_single = true, .is_required = true),
     [POLICY]    = HTTP_PARAM("rp", SPACED, NULL, BOUNDS),
     [PRECISION] = HTTP_PARAM("precision", SPACED,
-                             "the unit of the times: ns (the default), us, ms, s, m or h", BOUNDS),
+                             "the unit of the times: ns (the default), us, ms, s, m or h", BOUNDS,
+                             .is_single = true),
     HTTP_PARAM("u", RAW, "the user, instead of the header Authorization"),
     HTTP_PARAM("p", RAW, "the user's secret"),
     HTTP_PARAM("org", RAW, "ignored"),

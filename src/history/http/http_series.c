@@ -201,22 +201,58 @@ has_field(const struct series_set *set, struct str path)
     return false;
 }
 
-/* If a field with '+' has no points, the client has meant spaces.  Returns true if that changes a
- * field; the request then has to be read again. */
+/* ---- fields with '+' ---- */
+
+/* A field with '+' means spaces, unless a matching topic has numbers under that very name.  If the
+ * range has none, this search looks at all times, so that the meaning does not depend on the range.
+ */
+struct field_search {
+    struct range_visitor   visitor; /* first, so that the callbacks find the struct */
+    struct series_request *request;
+    struct series_set      set;
+    bool                   exists[SERIES_FIELDS_MAX]; /* for each field of `set` */
+};
+
 static bool
-respell_fields(struct conn *c, struct series_request *r)
+search_message(struct range_visitor *v, const struct entry *e)
 {
-    bool is_changed = false;
+    return series_add(&((struct field_search *)v)->set, e);
+}
+
+static void
+note_sample(void *search, struct str topic, const struct sample *sample,
+            const struct reading *const *readings)
+{
+    struct field_search *s = search;
+    (void)topic, (void)sample;
+    for (uint32_t i = 0; i < s->set.field_count; i++)
+        s->exists[i] |= readings[i] && reading_is_number(readings[i]);
+}
+
+static void
+note_sum(void *search, struct str topic, const struct series_sum *sum)
+{
+    struct field_search *s = search;
+    (void)topic;
+    if (sum->field < s->set.field_count)
+        s->exists[sum->field] |= sum->values.count > 0;
+}
+
+/* Reads the request again, with spaces in the fields that the search has not found. */
+static void
+on_searched(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct field_search   *s = (struct field_search *)v;
+    struct series_request *r = s->request;
     for (uint32_t i = 0; i < r->set.field_count; i++) {
-        bool is_wrong = r->spaced[i].p && !has_field(&r->set, r->spaced[i]);
-        for (uint32_t k = 0; is_wrong && k < r->set.topic_count; k++)
-            is_wrong = r->set.topic[k].field[i].points.count == 0;
-        if (is_wrong)
+        uint32_t k = series_field_index(&s->set, r->set.field[i]);
+        if (k != SERIES_NO_FIELD && !s->exists[k] && !has_field(&r->set, r->spaced[i]))
             r->set.field[i] = r->spaced[i];
-        is_changed |= is_wrong;
+        r->spaced[i] = (struct str){0};
     }
-    if (!is_changed)
-        return false;
+    s->set.rules = NULL; /* the request owns them */
+    series_fini(&s->set);
+    mem_free(s);
     series_clear(&r->set);
     buf_reset(&r->body);
     buf_reset(&r->cursor);
@@ -224,9 +260,43 @@ respell_fields(struct conn *c, struct series_request *r)
     r->writer              = r->first_writer;
     r->is_last_read        = false;
     r->visitor.wants_topic = NULL;
-    if (r->figures)
+    if (c && r->figures)
         begin_figures(c, r);
-    return true;
+    if (!http_range_end(c, result) || !http_range_continue(c, &r->range, &r->visitor))
+        free_request(r);
+}
+
+/* Returns true if a search has begun; otherwise, the request has its answer. */
+static bool
+search_or_send(struct conn *c, struct series_request *r)
+{
+    struct field_search *s = mem_new(sizeof *s);
+    *s                     = (struct field_search){.visitor = {search_message, .done = on_searched},
+                                                   .request = r,
+                                                   .set     = {.grid      = {.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS},
+                                                               .range     = SPAN_ALL,
+                                                               .rules     = r->set.rules,
+                                                               .need      = NEEDS_POINTS,
+                                                               .on_sample = note_sample,
+                                                               .on_sum    = note_sum,
+                                                               .ctx       = s}};
+    for (uint32_t i = 0; i < r->set.field_count; i++) {
+        bool is_doubtful = r->spaced[i].p;
+        for (uint32_t k = 0; is_doubtful && k < r->set.topic_count; k++)
+            is_doubtful = r->set.topic[k].field[i].points.count == 0;
+        if (is_doubtful)
+            s->set.field[s->set.field_count++] = r->set.field[i];
+    }
+    struct range all = r->first_range;
+    all.since        = RANGE_NO_SINCE;
+    all.until        = RANGE_NO_UNTIL;
+    all.source_ctx   = &s->set;
+    if (s->set.field_count == 0)
+        send_series(c, r);
+    else if (http_range_continue(c, &all, &s->visitor))
+        return true;
+    mem_free(s);
+    return false;
 }
 
 static void
@@ -244,9 +314,7 @@ on_series_read(struct range_visitor *v, struct conn *c, const struct range_resul
         if (http_range_continue(c, &r->range, v))
             return;
     } else if (is_read && r->set.outcome == SERIES_OK) {
-        if (!respell_fields(c, r))
-            send_series(c, r);
-        else if (http_range_continue(c, &r->range, v))
+        if (search_or_send(c, r))
             return;
     } else if (is_read) {
         refuse_size(c, r);

@@ -105,3 +105,37 @@ def test_a_second_value_is_refused_only_if_it_would_be_lost(broker):
         ("DELETE", "/topics/t?dry-run=1&dry-run=1", 200),
     ):
         assert broker.http(method, target).status == status, target
+
+
+def test_a_plus_means_the_same_in_every_range(meter):
+    # Broken if a chart shows another field once its range has no reading of the field with a plus.
+    assert meter.http("POST", "/write?db=d&precision=s", "m x+y=3 1600000000\nm x\\ y=4,a\\ b=5").status == 204
+    for more in "", "&with=average":
+        assert chart(meter, "field=x+y&field=a+b&since=2020-01-01" + more, "$influx/%23") == [3, 5]
+    assert chart(meter, "field=x+y&field=a+b&since=1h", "$influx/%23") == [5]
+
+
+def test_influx_routes_drop_no_second_value(meter):
+    # Broken if points silently miss a database or get the wrong time, or a statement is skipped.
+    writes = (
+        "/write?db=a&db=b /write?db=a&rp=a&rp=b /write?db=a&precision=s&precision=ms /api/v2/write?bucket=a&bucket=b"
+    )
+    for target in writes.split():
+        assert b"two different values" in meter.http("POST", target, "m v=1").body, target
+    for more in "q=SHOW+SERIES", "db=a&db=b", "params={}&params=[]":
+        assert b"two different values" in meter.http("GET", "/query?q=SHOW+DATABASES&" + more).body, more
+    assert meter.http("POST", "/write?db=a&db=%61&db=", "m v=1").status == 204
+    assert meter.http("POST", "/api/v2/write?bucket=a&org=a&org=b&rp=a&rp=b", "m v=1").status == 204
+
+
+def test_a_change_does_not_take_a_blank_level_for_the_wildcard(broker):
+    # Broken if the topic "a/ /b" from urlencode() mutes, or hands to workers, all of a/+/b.
+    for method, path in ("POST", "/groups/g?"), ("POST", "/alarms/a/mute?for=1h&"), ("DELETE", "/alarms/a/mute?"):
+        answer = broker.http(method, path + "topic=a%2F+%2Fb")
+        assert answer.status == 400 and "%20" in answer.json()["detail"], path
+    meanings = {"a%2F%20%2Fb": "a/ /b", "a+b%2F%2B": "a b/+", "a/+/b": "a/+/b"}
+    for i, (text, meant) in enumerate(meanings.items()):
+        assert broker.http("POST", f"/groups/g{i}?topic={text}").status == 200
+        assert broker.http("GET", f"/groups/g{i}").json()["topic"] == meant
+    broker.publish("a/ /b", "x")
+    assert b"a/ /b" in broker.http("GET", "/topics?last=1&filter=a%2F+%2Fb").body

@@ -41,6 +41,8 @@ def find_reason(name, values, old, new):
     """Returns why the difference is intended, or None."""
     if name in TOPIC_NAMES and "+" in values[0] and new[0] != 400:
         return "a plus is a space"
+    if values == ["a%2F+"] and "a space or the wildcard" in new[1]:
+        return "a change does not guess what a level means"
     if len(set(values)) == 2 and "two different values" in new[1]:
         return "a second value would be lost"
     if len(values) == 2 and values[0] == values[1] and re.search("once|repeated", old[1]):
@@ -67,6 +69,7 @@ def generate_requests(route, description):
             values = ["", "%zz", "x" * 600, "1", *dice.sample(VALUES.split(), VALUES_FOR_EACH)]
             changes = [(name, [v]) for v in values] + [(name, ["1", "1"]), (name, ["1", "2"])]
             changes += [(name + "s", [v]) for v in values[3:5]]
+            changes += [(name, ["a%2F+"])] if name == "topic" else []
             for key, given in changes if name in declared else changes[:2]:
                 pairs = [p for p in query.split("&") if p and not p.startswith(key + "=")]
                 text = "&".join(pairs + [f"{key}={v}" for v in given])
