@@ -29,8 +29,12 @@ static int
 help(FILE *to)
 {
     fprintf(to, ABOUT "\n\nusage: hearsay COMMAND [OPTION...]\n");
-#define GROUP(title) fprintf(to, "\n%s:\n", title);
-#define COMMAND(name, help) fprintf(to, "  %-10s %s\n", #name, help);
+    const char *heading; /* it is printed with the first command of its group */
+#define GROUP(title) heading = "\n" title ":\n";
+#define COMMAND(name, help) fprintf(to, "%s  %-10s %s\n", heading, #name, help), heading = "";
+#define LAYER_COMMAND(name, layer, help)                                                           \
+    if (program_commands.tables[0])                                                                \
+    COMMAND(name, help)
 #include "cli/commands.def"
 #undef COMMAND
 #undef GROUP

@@ -6,6 +6,7 @@
 #include "cli/init/first_run.h"
 #include "cli/init/relocate.h"
 #include "cli/init/service.h"
+#include "cli/layers.h"
 #include "cli/mosquitto/translation.h"
 #include "cli/print/plain.h"
 #include "cli/stop.h"
@@ -42,6 +43,17 @@ is_host_out_of_reach(const struct init_choices *c)
            (c->place.is_service || memcmp(e.ip, debian, sizeof debian) == 0);
 }
 
+static const char automation_options[] =
+    "# Administrators may change alarms and hooks at all brokers with 'hearsay section'.\n"
+    "shared-sections = yes\n\n"
+    "# The broker reports its own troubles, such as a disk that fills up, as alarms.\n"
+    "self-alarms = yes\n\n";
+static const char history_options[] =
+    "# Charts outlast the messages: the broker keeps the hourly figures of every number.\n"
+    "statistics = 10y\n"
+    "# It also keeps every single number and short text, in about a byte each.\n"
+    "readings = 10y\n\n";
+
 static void
 write_options(const struct setup *s, struct buf *out)
 {
@@ -60,19 +72,12 @@ write_options(const struct setup *s, struct buf *out)
         "# Clients need a user, and other brokers need the key.\n"
         "require-login = yes\n"
         "cluster-key = " INIT_KEY "\n\n"
-        "# Administrators may change alarms and hooks at all brokers with 'hearsay section'.\n"
-        "shared-sections = yes\n\n"
-        "# The broker reports its own troubles, such as a disk that fills up, as alarms.\n"
-        "self-alarms = yes\n\n"
-        "# The oldest messages are removed when they take more of the file system than this.\n"
+        "%s# The oldest messages are removed when they take more of the file system than this.\n"
         "retention-bytes = 25%%\n\n"
-        "# Charts outlast the messages: the broker keeps the hourly figures of every number.\n"
-        "statistics = 10y\n"
-        "# It also keeps every single number and short text, in about a byte each.\n"
-        "readings = 10y\n\n"
-        "# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
+        "%s# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
         "reload-guard = yes\n\n",
-        c->host, c->port);
+        c->host, c->port, program_parts.layers[0] ? automation_options : "",
+        program_parts.layers[0] ? history_options : "");
     if (is_host_out_of_reach(c))
         buf_sayf(out,
                  "# This machine takes its own name for a loopback address.\nbind = 0.0.0.0\n\n");

@@ -90,3 +90,11 @@ def test_statistics_are_not_dropped_silently(tmp_path):
         command = [BIN, "restore", "--damaged", "--data", tmp_path / "new", "-"]
         assert_refused(subprocess.run(command, stdin=backup, env=clean_env(), capture_output=True, text=True), 1, words)
     assert not (tmp_path / "b.db").exists() and not (tmp_path / "new").exists()
+
+
+def test_init_and_help_offer_no_layer(tmp_path):
+    # Broken if the program refuses the file that it has written, or lists commands that it lacks.
+    for line in "init --dir . --host localhost", "broker --config hearsay.conf --check-config", "--help":
+        done = hearsay(*line.split(), cwd=tmp_path)
+        assert done.returncode == 0, done
+    assert "alarm" not in done.stdout and "history" not in done.stdout
