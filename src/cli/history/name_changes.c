@@ -38,14 +38,6 @@ struct name_trail {
     bool               has_new_name;
 };
 
-static struct str
-keep_text(struct name_changes *all, struct str text)
-{
-    text          = str_cut(text, 0, TEXT_BYTES_MAX);
-    uint8_t *room = arena_take(&all->arena, text.n + 1);
-    return str_copy(&room, text);
-}
-
 /* ---- the evidence ---- */
 
 static struct name_trail *
@@ -59,8 +51,8 @@ find_trail(struct history_input *in, struct spool_name *field, const struct name
         return t;
     t             = arena_take(&all->arena, sizeof *t);
     *t            = (struct name_trail){.field = field, .cell = *cell, .line = in->line};
-    t->cell.title = keep_text(all, cell->title);
-    t->cell.text  = keep_text(all, cell->text);
+    t->cell.title = arena_copy(&all->arena, str_cut(cell->title, 0, TEXT_BYTES_MAX));
+    t->cell.text  = arena_copy(&all->arena, str_cut(cell->text, 0, TEXT_BYTES_MAX));
     map_add(&all->trails, key, t);
     *(all->last ? &all->last->next : &all->first) = t;
     return all->last                              = t;
@@ -109,7 +101,7 @@ name_changes_note(struct history_input *in, struct spool_name *field, int64_t ms
             return;
         }
         if (t->current && own != t->current && t->change_count == 0) {
-            t->other = keep_text(&in->name_changes, c->text);
+            t->other = arena_copy(&in->name_changes.arena, str_cut(c->text, 0, TEXT_BYTES_MAX));
             t->line  = in->line;
         }
         if (t->current && own != t->current)

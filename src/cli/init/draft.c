@@ -105,8 +105,7 @@ draft_text(struct draft *d)
     for (const struct draft_line *l = d->first; l; l = l->next)
         if (l->text)
             buf_sayf(&all, "%s\n", l->text);
-    uint8_t   *at   = arena_take(&d->arena, all.n + 1);
-    struct str text = str_copy(&at, buf_str(&all));
+    struct str text = arena_copy(&d->arena, buf_str(&all));
     buf_fini(&all);
     return text;
 }

@@ -45,9 +45,7 @@ parse_eight_digits(const uint8_t *p, uint64_t *n)
 static bool
 parse_word(struct str *s, uint64_t *n)
 {
-    size_t end = str_index(*s, ' ');
-    bool   is  = str_to_u64(str_cut(*s, 0, end), n);
-    *s         = str_cut(*s, end + 1, s->n);
+    bool is = str_to_u64(str_take_until(s, ' '), n);
     if (!is)
         *n = 0;
     return is;

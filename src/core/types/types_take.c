@@ -8,12 +8,7 @@
 static const void *
 copy_and_advance(uint8_t **at, const void *from, size_t bytes)
 {
-    void *to = *at;
-    if (bytes == 0)
-        return NULL;
-    memcpy(to, from, bytes);
-    *at += bytes;
-    return to;
+    return str_copy(at, (struct str){from, bytes}).p;
 }
 
 struct handover *

@@ -4,19 +4,13 @@
 #include "front/reload.h"
 #include "front/render.h"
 
-static void
-send_text(struct conn *c, struct http_conn *h)
-{
-    http_reply_json(c, h, buf_str(&h->text));
-}
-
 enum err
 http_config(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     (void)ask;
     buf_reset(&h->text);
     server_render_config(conn_server(c), &h->text);
-    send_text(c, h);
+    http_reply_json(c, h, buf_str(&h->text));
     return ERR_OK;
 }
 
@@ -32,7 +26,7 @@ send_result(struct conn *c, const struct reload_result *result)
     render(&h->text, STR("{\"log\":"));
     render(&h->text, result->log);
     render(&h->text, STR("}\n"));
-    send_text(c, h);
+    http_reply_json(c, h, buf_str(&h->text));
 }
 
 enum err

@@ -20,22 +20,15 @@ enum {
 
 /* ---- batches ---- */
 
-static struct str
-take_word(struct str *text)
-{
-    struct str word = str_cut(*text, 0, str_index(*text, ' '));
-    *text           = str_cut(*text, word.n + 1, text->n);
-    return word;
-}
-
 /* An announcement with a fourth word is only for version 0.3.0, which cannot read points. */
 static void
 note_import(struct statistics *st, struct str body)
 {
     uint64_t nonce, from, until;
-    if (str_to_u64(take_word(&body), &nonce) && nonce != st->settings.nonce &&
-        str_to_u64(take_word(&body), &from) && str_to_u64(take_word(&body), &until) &&
-        body.n == 0 && from < until && until <= 2 * FAR_MS)
+    if (str_to_u64(str_take_until(&body, ' '), &nonce) && nonce != st->settings.nonce &&
+        str_to_u64(str_take_until(&body, ' '), &from) &&
+        str_to_u64(str_take_until(&body, ' '), &until) && body.n == 0 && from < until &&
+        until <= 2 * FAR_MS)
         keeper_widen_hole(st, (struct span){(int64_t)from - FAR_MS, (int64_t)until - FAR_MS});
 }
 

@@ -309,19 +309,11 @@ raise_newest(struct repair *r, struct topic *topic, const struct entry *e)
 static enum err
 count_fetched(struct store *s, struct topic *topic, const struct entry *entry)
 {
-    sqlite3_stmt *q = NULL;
-    enum err      e = ERR_OK;
     topics_count(&s->topics, topic, entry);
     if (entry->lsn <= tally_point_of(s, topic->id).lsn)
-        e = sql_prepare(s->db, one_more, &q);
-    else
-        tally_stay_below(s, entry->lsn);
-    if (!q)
-        return e;
-    sql_bind_u64(q, 1, topic->id);
-    e = sql_run(s->db, q);
-    sqlite3_finalize(q);
-    return e;
+        return sql_exec_with(s->db, one_more, topic->id);
+    tally_stay_below(s, entry->lsn);
+    return ERR_OK;
 }
 
 static void

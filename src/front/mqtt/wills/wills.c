@@ -39,13 +39,6 @@ write_line(struct buf *out, uint64_t client, uint64_t id)
     buf_sayf(out, RECORD_LINE MQTT_WILLS "%016" PRIx64 "/%016" PRIx64 "\n", client, id);
 }
 
-static void
-write_member(struct buf *out, const char *name, struct str text)
-{
-    render(out, str_of(name));
-    render_text(out, text);
-}
-
 /* Returns 0 for a record of an older release, which has no rank. */
 static uint64_t
 read_rank(const struct record *r)
@@ -75,11 +68,12 @@ publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
     write_line(line, s->hash, s->will_id);
     buf_sayf(body, RANK_MEMBER "%016" PRIx64 "\",\"by\":\"%" PRIu64, w->rank,
              server_nonce(mqtt->server));
-    write_member(body, "\",\"client\":", s->client);
-    write_member(body, ",\"topic\":", w->topic);
+    render(body, STR("\""));
+    render_string(body, "client", s->client);
+    render_string(body, "topic", w->topic);
     buf_sayf(body, ",\"delay\":%u", w->delay_s);
-    write_member(body, ",\"user\":", w->user);
-    write_member(body, ",\"headers\":", w->headers);
+    render_string(body, "user", w->user);
+    render_string(body, "headers", w->headers);
     render(body, STR(",\"body\":\""));
     CHECK(base64_encode(body, w->body) == ERR_OK);
     render(body, STR("\"}"));
