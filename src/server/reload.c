@@ -38,7 +38,8 @@ static void
 log_warnings(struct str lines)
 {
     while (lines.n > 0) {
-        tracef(TRACE_WARN, "%.*s", STR_ARG(str_take_until(&lines, '\n')));
+        struct str line = str_take_until(&lines, '\n');
+        tracef(TRACE_WARN, "%.*s", STR_ARG(line));
     }
 }
 
