@@ -135,7 +135,8 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
 enum { QUERY, DATABASE, EPOCH, VALUES };
 static const struct http_param rows[] = {
     [QUERY]    = HTTP_PARAM("q", SPACED,
-                            "statements in InfluxQL; a POST may have the parameters in a form instead",
+                            "statements in InfluxQL; "
+                               "a POST may have the parameters in a form instead",
                             .is_single = true),
     [DATABASE] = HTTP_PARAM("db", SPACED, "any name", .is_single = true),
     [EPOCH]    = HTTP_PARAM("epoch", SPACED,

@@ -271,15 +271,16 @@ static bool
 search_or_send(struct conn *c, struct series_request *r)
 {
     struct field_search *s = mem_new(sizeof *s);
-    *s                     = (struct field_search){.visitor = {search_message, .done = on_searched},
-                                                   .request = r,
-                                                   .set     = {.grid      = {.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS},
-                                                               .range     = SPAN_ALL,
-                                                               .rules     = r->set.rules,
-                                                               .need      = NEEDS_POINTS,
-                                                               .on_sample = note_sample,
-                                                               .on_sum    = note_sum,
-                                                               .ctx       = s}};
+
+    *s = (struct field_search){.visitor = {search_message, .done = on_searched},
+                               .request = r,
+                               .set     = {.grid      = {.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS},
+                                           .range     = SPAN_ALL,
+                                           .rules     = r->set.rules,
+                                           .need      = NEEDS_POINTS,
+                                           .on_sample = note_sample,
+                                           .on_sum    = note_sum,
+                                           .ctx       = s}};
     for (uint32_t i = 0; i < r->set.field_count; i++) {
         bool is_doubtful = r->spaced[i].p;
         for (uint32_t k = 0; is_doubtful && k < r->set.topic_count; k++)
