@@ -96,6 +96,11 @@ bench-jetstream: $(BUILD)/hearsay $(BUILD)/bench/jetstream/jetstream_load
 	bench/jetstream/sessions --build $(BUILD)
 .PHONY: bench-jetstream
 
+#   make bench-goals           the end-to-end tests that have a goal in seconds, one at a time
+bench-goals: all
+	SPEED_GOALS=1 BROKER_BIN=$(BUILD)/hearsay /usr/bin/python3 -m pytest -qs -p no:cacheprovider tests/e2e $(BENCH)
+.PHONY: bench-goals
+
 soak-load: $(BUILD)/hearsay
 	bench/server/soak --build $(BUILD) $(SOAK)
 soak:
@@ -124,6 +129,7 @@ bench-check bench-check-record: $(BUILD)/bench/instructions/paths
 #: make bench-groups        the memory that work groups take
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own
+#: make bench-goals         goals in seconds, such as 5 ms for a turn of the loop
 #: make bench-check         instructions of the hot paths against bench/instructions/counts.tsv
 #: make soak T=8h           everything for a long time, with new random seeds
 #: make soak-load           half an hour of load, in which nothing may grow

@@ -101,7 +101,7 @@ test_connecting_without_waiting(void **state)
 {
     (void)state;
     /* Broken: a machine that answers nothing would hold up the whole program. */
-    enum { FULL = 4, CONNECT_MS = 300 };
+    enum { FULL = 4, CONNECT_MS = 300, HOUR_LONG_MS = 3600000 };
     uint16_t    port;
     struct dial full[FULL], d;
     int         listening = listener(0, &port);
@@ -112,12 +112,15 @@ test_connecting_without_waiting(void **state)
         assert_true(e == ERR_OK || e == ERR_MORE);
     }
     dial_init(&d);
-    struct mono began = mono_now();
-    assert_int_equal(dial_start(&d, "127.0.0.1", port, NULL, CONNECT_MS), ERR_OK);
+    assert_int_equal(dial_start(&d, "127.0.0.1", port, NULL, HOUR_LONG_MS), ERR_OK);
     assert_int_equal(dial_open(&d, mono_now()), ERR_MORE);
     assert_true(dial_is_connecting(&d) && !dial_is_open(&d));
-    assert_int_equal(dial_open(&d, mono_after(began, 50)), ERR_MORE);
-    assert_true(mono_since(mono_now(), began) < CONNECT_MS);
+    assert_int_equal(dial_open(&d, mono_after(mono_now(), 50)), ERR_MORE);
+    dial_close(&d);
+
+    dial_init(&d);
+    struct mono began = mono_now();
+    assert_int_equal(dial_start(&d, "127.0.0.1", port, NULL, CONNECT_MS), ERR_OK);
     assert_int_equal(dial_open(&d, MONO_NEVER), ERR_TIMEOUT);
     assert_true(mono_since(mono_now(), began) >= CONNECT_MS);
     assert_false(dial_is_connecting(&d) || dial_is_open(&d));

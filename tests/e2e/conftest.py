@@ -10,7 +10,7 @@ TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, TESTS)
 os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [TESTS, os.environ.get("PYTHONPATH")]))
 
-from support import cluster as harness, described, disk, isolation, levels, nats  # noqa: E402
+from support import cluster as harness, described, disk, isolation, levels, nats, speed  # noqa: E402
 
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
 # so goes on ignoring it; what is caught here is not ignored in what we start.
@@ -49,6 +49,8 @@ def pytest_collection_modifyitems(config, items):
     """With E2E_ENGINE=jetstream, only the tests that are marked `both_engines` run, unless E2E_UNMARKED is set."""
     if harness.JETSTREAM and not os.environ.get("E2E_UNMARKED"):
         select(config, items, lambda item: item.get_closest_marker("both_engines"))
+    if speed.IS_BENCHMARK:
+        select(config, items, lambda item: "speed_goal" in item.fixturenames)
     if harness.EMULATED:
         select(config, items, lambda item: not item.get_closest_marker("not_emulated"))
     if os.geteuid() != 0:
@@ -146,6 +148,17 @@ def small(cluster, tmp_path):
             assert b.stop() == 0
     for d in disks:
         d.close()
+
+
+@pytest.fixture
+def speed_goal():
+    """Takes a figure and its upper limit. Only `make bench-goals` fails if the figure is above the limit."""
+
+    def judge(what, figure, limit):
+        print(f"\n{what}: {figure:.3g}, goal {limit}", end=" ")
+        assert figure <= limit or not speed.IS_BENCHMARK, what
+
+    return judge
 
 
 @pytest.hookimpl(hookwrapper=True)

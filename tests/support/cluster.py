@@ -47,7 +47,7 @@ def install(*where):
     with open(os.path.join(ROOT, "build", "install.lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         done = subprocess.run(["make", "-s", "install", *where], cwd=ROOT, env=clean_env(),
-                              capture_output=True, text=True, timeout=240)
+                              capture_output=True, text=True, timeout=900)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -298,9 +298,9 @@ class Broker:
         with Http(self.port, self.ip, timeout) as h:
             return h(method, path, body, headers)
 
-    def metric(self, name, timeout=30):
+    def metric(self, name, timeout=30, headers=None):
         """Of /metrics, without hearsay_; 0 or more."""
-        text = self.http("GET", "/metrics", timeout=timeout).body.decode()
+        text = self.http("GET", "/metrics", headers=headers, timeout=timeout).body.decode()
         return int(re.search(rf"^hearsay_{name} (\d+)$", text, re.M)[1])
 
     def publish(self, topic, body, query="", headers=None, timeout=30):

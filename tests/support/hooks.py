@@ -5,9 +5,8 @@ import hmac
 import json
 import pathlib
 import re
-import signal
 
-from support.cluster import ROOT, hearsay, wait_for
+from support.cluster import ROOT, hearsay
 
 KEYS = [b"first key of 24 bytes...", b"second key of 24 bytes.."]
 SECRETS = ["whsec_" + base64.b64encode(key).decode() for key in KEYS]
@@ -26,13 +25,6 @@ def write(owner, name, text):
 def start(cluster, *sections, brokers=1):
     write(cluster, "hearsay.conf", "".join(sections))
     return cluster.make(brokers, args=["--config", "hearsay.conf"])[0]
-
-
-def reload(broker, *sections, says="the options were reloaded"):
-    before = broker.stderr().count(says)
-    write(broker, "hearsay.conf", "".join(sections) or "# A reload refuses an empty file.\n")
-    broker.signal(signal.SIGHUP)
-    wait_for(lambda: broker.stderr().count(says) > before, what=says)
 
 
 def reports(broker):

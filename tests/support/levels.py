@@ -6,7 +6,7 @@ it, so the helpers for the browser, earlier releases and NATS call require().
 
 import pytest
 
-COMMANDS = {"quick": "./test", "ci": ".ci/run", "long": "./test all", "timed": "./test all"}
+COMMANDS = {"quick": "./test", "ci": ".ci/run", "long": "./test all"}
 LEVELS = list(COMMANDS)
 
 # The level of the running test. Programs that only borrow the helpers may use everything.

@@ -91,8 +91,8 @@ def subscribe(topic, qos=1):
 class Wire:
     """Packets as bytes, so that a test shows what is sent and what must come back."""
 
-    def __init__(self, broker):
-        self.socket = socket.create_connection((broker.ip, broker.port), timeout=WAIT)
+    def __init__(self, broker, timeout=None):
+        self.socket = socket.create_connection((broker.ip, broker.port), timeout=timeout or WAIT)
         self.file = self.socket.makefile("rb")
 
     def send(self, *packets):

@@ -6,6 +6,7 @@ import select
 import subprocess
 
 from support.cluster import BIN, clean_env, wait_for
+from support.speed import HUNG_S
 
 
 class Terminal:
@@ -32,6 +33,6 @@ class Terminal:
         os.write(self.near, text.encode())
 
     def end(self):
-        code = self.process.wait(10)
+        code = self.process.wait(HUNG_S)
         os.close(self.near)
         return code

@@ -11,7 +11,8 @@ import pytest
 from support import browser_page, npm
 from support.cluster import wait_for
 from support.endpoint import Endpoint
-from support.hooks import KEYS, NOBODY, SECRETS, hook, reload, reports, send_test, signature, start, write
+from support.hooks import KEYS, NOBODY, SECRETS, hook, reports, send_test, signature, start, write
+from support.reloading import reload
 from support.rights import ADMIN_LOGIN, ask, authorization, start_closed
 
 pytestmark = pytest.mark.loopback_only

@@ -18,8 +18,9 @@ from support.browser_page import PHONE, Page
 from support.certificates import make_cert, sign
 from support.cluster import ROOT, JsonSocket, clean_env, hearsay, wait_for
 from support.endpoint import Endpoint, head
-from support.hooks import KEYS, NOBODY, SECRETS, hook, recipe, reload, reports, signature, start, write
+from support.hooks import KEYS, NOBODY, SECRETS, hook, recipe, reports, signature, start, write
 from support.house import add_user
+from support.reloading import reload
 
 pytestmark = pytest.mark.loopback_only
 

@@ -9,8 +9,9 @@ import pytest
 from support.certificates import make_cert
 from support.cluster import wait_for
 from support.endpoint import Endpoint
-from support.hooks import hook, reload, reports
+from support.hooks import hook, reports
 from support.listeners import start, wait_for_line
+from support.reloading import reload
 from support.users import add
 
 pytestmark = pytest.mark.loopback_only

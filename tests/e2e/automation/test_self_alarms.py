@@ -8,7 +8,8 @@ from support.certificates import make_cert
 from support.charts import path_of
 from support.cluster import hearsay, wait_for
 from support.endpoint import Endpoint
-from support.hooks import WATCHED, hook, reload, start, told
+from support.hooks import WATCHED, hook, start, told
+from support.reloading import reload
 
 pytestmark = [pytest.mark.ci, pytest.mark.loopback_only]
 

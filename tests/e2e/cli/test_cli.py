@@ -17,6 +17,7 @@ from support.cluster import BIN, clean_env, free_ports, hearsay, wait_for
 from support.cursors import Cursor, strange
 from support.disk import Shim, SmallDisk, flip_in, runs_as_root
 from support.peer import Peer, Stream, message
+from support.reloading import config_file, reload
 
 PAGE = 1000  # messages: what a kill -9 may print again
 
@@ -242,7 +243,7 @@ def test_count_and_json(broker):
 
 def test_gaps_are_named(cluster, tmp_path):
     # Broken if what retention took is passed over in silence, ends a run, or is named twice.
-    b = cluster.make(1, args=["--retention", "1s"])[0]
+    b = cluster.make(1, args=config_file(cluster, "retention = 1s\n"))[0]
     start = b.publish("x", "seen")["cursor"]
     file = tmp_path / "cursor"
     file.write_text(start)
@@ -251,6 +252,7 @@ def test_gaps_are_named(cluster, tmp_path):
     stream, seq = last.split("-")
     wait_for(lambda: b.sqlite(f"select floor from streams where stream = {int(stream, 16)}")
              == [seq], 20, "retention")
+    reload(b, "retention = 1h\n")  # The next message has to outlast the commands below.
     b.publish("x", "new")
     gap = {"stream": stream, "origin": f"127.0.0.1:{b.port}", "from": 2, "to": 5}
     says = (f"hearsay subscribe: gap: 4 messages of 127.0.0.1:{b.port} were removed by retention "

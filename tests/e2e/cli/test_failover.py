@@ -13,9 +13,13 @@ from collections import Counter
 import pytest
 
 from support.client import Client, Feeder, broker_list
-from support.cluster import SLOW, free_ports, hearsay, wait_for
+from support.cluster import free_ports, hearsay, wait_for
+from support.speed import seconds_of
 
-FAST = 6 if SLOW else 2  # seconds: what is promised after a kill -9
+FAILOVER_S = 2  # the goal after a kill -9
+DEFAULT_TIMEOUT_S = 10
+# A client that leaves a dead broker only after this timeout fails the test on any machine.
+PATIENT = ["--timeout", "10m"]
 
 
 def bodies(client):
@@ -31,8 +35,8 @@ def subscribe(*brokers, topic="x", extra=()):
 # ---- subscribe -------------------------------------------------------------
 
 
-@pytest.mark.timed
-def test_a_subscriber_outlives_its_brokers(three):
+@pytest.mark.long
+def test_a_subscriber_outlives_its_brokers(three, speed_goal):
     # Broken if a waiting subscriber hangs at a dead broker, or loses or repeats at the next.
     a, b, c = three.brokers
     reader = subscribe(a, b, c)
@@ -48,7 +52,7 @@ def test_a_subscriber_outlives_its_brokers(three):
         killed = time.monotonic()
         publish(on, 1)
         reader.wait_lines(len(want))
-        assert reader.out_at[-1] - killed < FAST
+        speed_goal("seconds until a subscriber goes on", reader.out_at[-1] - killed, FAILOVER_S)
 
     publish(a)
     publish(c)
@@ -147,24 +151,24 @@ def test_a_broker_dies_within_a_page(three, at):
     assert bodies(reader) == want
 
 
-@pytest.mark.timed
-def test_the_first_of_the_list_is_dead_at_start(cluster):
+@pytest.mark.long
+def test_the_first_of_the_list_is_dead_at_start(cluster, speed_goal):
     # Broken if a client needs the first broker of its list.
     broker = cluster.make(1)[0]
     dead = free_ports(1)[0]
     start = time.monotonic()
     for i in range(2):
-        done = hearsay("publish", "--broker", broker_list(dead, broker), "--topic", "x", str(i))
+        done = hearsay("publish", *PATIENT, "--broker", broker_list(dead, broker), "--topic", "x", str(i))
         assert done.returncode == 0, done.stderr
-    done = hearsay("publish", "--broker", broker_list(dead, broker), "--topic", "x", "--lines",
+    done = hearsay("publish", *PATIENT, "--broker", broker_list(dead, broker), "--topic", "x", "--lines",
                    stdin="2\n3\n")
     assert done.returncode == 0 and "2 published, 0 failed\n" in done.stderr
     done = hearsay("subscribe", "--broker", broker_list(dead, broker), "--topic", "x",
                    "--from", "earliest", "--count", "4")
     assert (done.returncode, done.stdout) == (0, "0\n1\n2\n3\n"), done.stderr
-    done = hearsay("status", "--broker", broker_list(dead, broker))
+    done = hearsay("status", *PATIENT, "--broker", broker_list(dead, broker))
     assert done.returncode == 0 and f"127.0.0.1:{broker.port}" in done.stdout
-    assert time.monotonic() - start < FAST
+    speed_goal("seconds for five commands", time.monotonic() - start, FAILOVER_S)
 
 
 # ---- publish --lines -------------------------------------------------------
@@ -193,11 +197,11 @@ def stored(cluster, broker):
     return Counter(int(m["body"].split()[1]) for m in broker.read_all())
 
 
-@pytest.mark.timed
-def test_lines_go_on_at_the_next_broker(three):
+@pytest.mark.long
+def test_lines_go_on_at_the_next_broker(three, speed_goal):
     # Broken if a line is lost, or is there twice without being named.
     a, b, c = three.brokers
-    writer, feeder = publish_lines(a, b, c)
+    writer, feeder = publish_lines(a, b, c, extra=PATIENT)
     for victim, want in ((a, 2000), (b, 4000)):
         writer.wait_lines(want)
         victim.kill()
@@ -205,7 +209,7 @@ def test_lines_go_on_at_the_next_broker(three):
     count = feeder.end()
     assert writer.end() == 0, writer.err
     assert len(writer.lines()) == count
-    assert writer.longest_pause() < FAST
+    speed_goal("seconds until a publisher goes on", writer.longest_pause(), FAILOVER_S)
     a.start()
     b.start()
     held = stored(three, c)
@@ -219,17 +223,17 @@ def test_lines_go_on_at_the_next_broker(three):
 
 @pytest.mark.long
 @pytest.mark.parametrize("once", [True, False])
-def test_lines_whose_answers_are_cut_off(three, once):
+def test_lines_whose_answers_are_cut_off(three, once, speed_goal):
     # Broken if a line is lost or repeated without being named, or any is repeated by --once.
     # One answer has begun: what it would have said is unknown, and its line not sent again.
     a, b, c = three.brokers
     cutter = Cutter(a.port, 200_000, a.kill, within=True)
-    writer, feeder = publish_lines(cutter, a, b, c, extra=["--once"] if once else [])
+    writer, feeder = publish_lines(cutter, a, b, c, extra=[*PATIENT, "--once"] if once else PATIENT)
     writer.wait_lines(3000)
     assert cutter.passed == cutter.bytes
     count = feeder.end()
     assert writer.end() == 1, writer.err
-    assert writer.longest_pause() < FAST
+    speed_goal("seconds until a publisher goes on", writer.longest_pause(), FAILOVER_S)
     a.start()
     held = stored(three, b)
     unknown, twice = named(writer.err, UNKNOWN), named(writer.err, TWICE)
@@ -258,32 +262,33 @@ def test_lines_outlive_a_restart_of_the_only_broker(broker):
     assert {n for n, times in held.items() if times > 1} <= named(writer.err, TWICE)
 
 
-@pytest.mark.timed
-def test_lines_leave_a_broker_that_stops(three):
+@pytest.mark.long
+def test_lines_leave_a_broker_that_stops(three, speed_goal):
     # Broken if a broker that is stopped in good order takes lines along, or makes repeats.
     a, b, _ = three.brokers
-    writer, feeder = publish_lines(a, b)
+    writer, feeder = publish_lines(a, b, extra=PATIENT)
     writer.wait_lines(2000)
     assert a.stop() == 0
     writer.wait_lines(len(writer.lines()) + 1000)
     count = feeder.end()
     assert writer.end() == 0, writer.err
-    assert writer.longest_pause() < FAST
+    speed_goal("seconds until a publisher goes on", writer.longest_pause(), FAILOVER_S)
     held = Counter(int(m["body"].split()[1]) for m in b.read_all())
     assert set(held) == set(range(1, count + 1))
     assert {n for n, times in held.items() if times > 1} <= named(writer.err, TWICE)
 
 
-@pytest.mark.timed
-def test_lines_leave_a_broker_that_stands_still(three):
+@pytest.mark.long
+def test_lines_leave_a_broker_that_stands_still(three, speed_goal):
     # Broken if a stopped process holds its clients for longer than --timeout.
     a, b, _ = three.brokers
-    writer, feeder = publish_lines(a, b, extra=["--timeout", "1s"])
+    writer, feeder = publish_lines(a, b, extra=["--timeout", "4s"])
     writer.wait_lines(2000)
     a.pause()
     try:
         writer.wait_lines(len(writer.lines()) + 1000)
-        assert writer.longest_pause() < 1 + FAST
+        assert writer.longest_pause() < DEFAULT_TIMEOUT_S
+        speed_goal("seconds beyond the timeout", writer.longest_pause() - 4, FAILOVER_S)
     finally:
         a.resume()
     count = feeder.end()
@@ -310,13 +315,13 @@ def test_lines_when_no_broker_is_left(broker):
     assert set(range(1, acked + 1)) <= held <= set(range(1, acked + 1)) | unknown
 
 
-@pytest.mark.timed
-def test_lines_that_follow_what_a_dead_broker_alone_had(cluster):
+@pytest.mark.long
+def test_lines_that_follow_what_a_dead_broker_alone_had(cluster, speed_goal):
     # Broken if each line waits anew for what nobody can supply, or says that it is in order.
     a, b = cluster.make(2, relays=True)
     cluster.wait_linked()
     writer = Client("publish", "--broker", f"127.0.0.2:{a.port},127.0.0.2:{b.port}", "--topic",
-                    "x", "--lines", "--json", stdin=subprocess.PIPE)
+                    "x", "--lines", "--json", *PATIENT, stdin=subprocess.PIPE)
     feeder = Feeder(writer)
     writer.wait_lines(1000)
     for r in cluster.relays:
@@ -326,8 +331,10 @@ def test_lines_that_follow_what_a_dead_broker_alone_had(cluster):
     killed = time.monotonic()
     at_b = lambda: [line for line in writer.lines() if f"127.0.0.1:{b.port}" in line]
     wait_for(at_b, 20, "a line at the other broker")
-    assert time.monotonic() - killed < FAST
-    wait_for(lambda: len(at_b()) >= 2000, 5, "many lines")
+    speed_goal("seconds until a publisher goes on", time.monotonic() - killed, FAILOVER_S)
+    # A wait of a second for each window of 64 lines would add up to 31 s.
+    spent, _ = seconds_of(lambda: wait_for(lambda: len(at_b()) >= 2000, 25, "many lines"))
+    speed_goal("seconds for 2,000 further lines", spent, 5)
     assert not any(json.loads(line)["causal"] for line in at_b())
     for r in cluster.relays:
         r.heal()

@@ -1,5 +1,6 @@
 """Input that is easy to misjudge: the command does what was meant, or names the real cause."""
 from support.cluster import hearsay
+from support.speed import HUNG_S
 
 
 def test_semicolons_between_brokers():
@@ -21,9 +22,10 @@ def test_each_topic_gets_the_message(broker):
 
 def test_a_password_as_editors_save_it(broker):
     # Broken if an empty last line is refused, or a byte order mark becomes a part of the password.
-    done = broker.cli("user", "add", "ada", "--role", "admin", "--password-stdin", stdin="\ufeffsesame\r\n\r\n")
+    done = broker.cli("user", "add", "ada", "--role", "admin", "--password-stdin", stdin="\ufeffsesame\r\n\r\n", timeout=HUNG_S)
     assert done.returncode == 0, done.stderr
-    done = hearsay("status", "--port", str(broker.port), "--user", "ada", env={"HEARSAY_PASSWORD": "sesame"})
+    done = hearsay("status", "--port", str(broker.port), "--user", "ada", "--timeout", f"{HUNG_S}s",
+                   env={"HEARSAY_PASSWORD": "sesame"}, timeout=HUNG_S)
     assert done.returncode == 0, done.stderr
 
 

@@ -7,20 +7,17 @@ import time
 
 import pytest
 
-from support.cluster import SLOW, JsonSocket, hearsay, wait_for
+from support.cluster import JsonSocket, hearsay, wait_for
 from support.cursors import Cursor, strange
 from support.peer import Peer, Stream
 from support.raw import Raw, publish, request, request_bytes
+from support.reloading import config_file, reload
+from support.speed import assert_no_wait, seconds_of
 
 ADDR = ("127.0.0.1", 9)  # below every broker: nobody waits for it to lead
 KEEP = ["--retention", "0"]  # what the peer sends is years old
-SLACK = 3 if SLOW else 1
-
-
-def seconds_of(call):
-    start = time.monotonic()
-    result = call()
-    return time.monotonic() - start, result
+AFTER_WAIT_S = 1  # how long a publish waits for what its cursor has seen
+DEFAULT_CAUSAL_WAIT_S = 10
 
 
 def wait_body(broker, body, timeout=10):
@@ -33,7 +30,7 @@ def wait_body(broker, body, timeout=10):
 @pytest.fixture
 def short(cluster):
     """One broker that waits 1 s for what nobody has."""
-    return cluster.make(1, args=["--causal-wait", "1s", *KEEP])[0]
+    return cluster.make(1, args=[*config_file(cluster, "causal-wait = 1s\n"), *KEEP])[0]
 
 
 def faces(broker):
@@ -64,8 +61,8 @@ def faces(broker):
     return seen
 
 
-@pytest.mark.timed
-def test_what_nobody_has_comes_late_once(short):
+@pytest.mark.long
+def test_what_nobody_has_comes_late_once(short, speed_goal):
     # Broken if one lost message held up all that came after it, at each of them anew; or if
     # what comes in good order were called late, or what is late not.
     lost, b, c, d = (Stream() for _ in range(4))
@@ -75,10 +72,13 @@ def test_what_nobody_has_comes_late_once(short):
         start = time.monotonic()
         link.push(b.batch("answer", deps={lost.id: 1}), b.batch("and more"))
         subscriber.wait_count(2)
-        assert 1 <= time.monotonic() - start < 1 + 1.5 * SLACK
+        spent = time.monotonic() - start
+        assert 1 <= spent < DEFAULT_CAUSAL_WAIT_S
+        speed_goal("seconds for a causal wait of 1 s", spent, 2.5)
+        reload(short, "causal-wait = 1h\n")  # A second wait would outlast the test.
         spent, _ = seconds_of(lambda: (link.push(c.batch("another", deps={lost.id: 1})),
                                        subscriber.wait_count(3)))
-        assert spent < 0.5 * SLACK
+        speed_goal("seconds for a message that need not wait", spent, 0.5)
         link.push(question, d.batch("a third", deps={lost.id: 1, b.id: 2}))
         subscriber.wait_count(5)
     want = [("answer", True), ("and more", False), ("another", True), ("question", False),
@@ -90,19 +90,21 @@ def test_what_nobody_has_comes_late_once(short):
     assert rows == [f"{body}|{2 if late else 0}" for body, late in want]
 
 
-@pytest.mark.timed
-def test_a_waiver_outlives_the_process(short):
+@pytest.mark.long
+def test_a_waiver_outlives_the_process(short, speed_goal):
     # Broken if a restart waited once more for what was given up before it, or forgot on disk
     # what came late.
     lost, b, c = (Stream() for _ in range(3))
     with Peer(short, ADDR).up() as link:
         link.push(b.batch("answer", deps={lost.id: 7}))
         wait_body(short, "answer")
+    reload(short, "causal-wait = 1h\n")  # A second wait would outlast the test.
     short.restart()
     with Peer(short, ADDR).up() as link:
         spent, _ = seconds_of(lambda: (link.push(c.batch("another", deps={lost.id: 7})),
                                        wait_body(short, "another")))
-        assert spent < 0.5 * SLACK
+        speed_goal("seconds for a message that need not wait", spent, 0.5)
+        reload(short, "causal-wait = 1s\n")
         spent, _ = seconds_of(lambda: (link.push(c.batch("a longer one", deps={lost.id: 8})),
                                        wait_body(short, "a longer one")))
         assert spent >= 0.9
@@ -129,8 +131,8 @@ def test_who_has_it_is_waited_for(short):
     assert not any("late" in m for m in short.read_all())
 
 
-@pytest.mark.timed
-def test_what_lies_behind_a_hole_is_dropped(short):
+@pytest.mark.long
+def test_what_lies_behind_a_hole_is_dropped(short, speed_goal):
     # Broken if batches that can never be stored filled the memory for ever, or if they could
     # not come again.
     def held_back():
@@ -139,11 +141,13 @@ def test_what_lies_behind_a_hole_is_dropped(short):
     b = Stream()
     one, two = b.batch("one"), b.batch("two")
     with Peer(short, ADDR).up() as link:
+        start = time.monotonic()
         link.push(two)
         link.settle()
-        assert held_back() == 1
-        spent, _ = seconds_of(lambda: wait_for(lambda: held_back() == 0, 10, "it to be dropped"))
-        assert 0.5 < spent < 1 + 1.5 * SLACK
+        wait_for(lambda: held_back() == 0, 10, "it to be dropped")
+        spent = time.monotonic() - start
+        assert spent > 0.9, "the batch was not held back"
+        speed_goal("seconds for a causal wait of 1 s", spent, 2.5)
         link.say_heads({b.id: 2})
         link.expect("PULL")
         link.push(one, two)
@@ -190,6 +194,16 @@ def by_socket(broker, cursor, body):
 FACES = [by_http, by_lines, by_socket]
 
 
+def publish_without_wait(face, broker, cursor, is_causal):
+    """Returns the seconds that the publish took."""
+    def measure():
+        spent, answers = seconds_of(lambda: face(broker, cursor, "effect"))
+        assert {a["causal"] for a in answers} == {is_causal}
+        return spent
+
+    return assert_no_wait(AFTER_WAIT_S, measure)
+
+
 @pytest.fixture
 def pair(cluster):
     """A cursor that has seen a message of an origin that is no broker, and the broker that
@@ -207,19 +221,18 @@ def pair(cluster):
     return near, cursor, batch
 
 
-@pytest.mark.timed
+@pytest.mark.long
 @pytest.mark.parametrize("face", FACES)
-def test_after_what_is_here(broker, face):
+def test_after_what_is_here(broker, face, speed_goal):
     # Broken if a publish waited for what is here, or said nothing of it.
     cursor = publish(broker, "x", "cause")["cursor"]
-    spent, answers = seconds_of(lambda: face(broker, cursor, "effect"))
-    assert spent < 0.5 * SLACK
-    assert [a["causal"] for a in answers] == [True] * len(answers)
+    spent = publish_without_wait(face, broker, cursor, True)
+    speed_goal("seconds for a message that need not wait", spent, 0.5)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("face", FACES)
-def test_after_what_is_on_its_way(pair, face):
+def test_after_what_is_on_its_way(pair, face, speed_goal):
     # Broken if a publish went ahead of its cause though that came 300 ms later.
     broker, cursor, batch = pair
     with Peer(broker, ADDR).up() as link:
@@ -227,7 +240,7 @@ def test_after_what_is_on_its_way(pair, face):
         later.start()
         spent, answers = seconds_of(lambda: face(broker, cursor, "effect"))
         later.join()
-    assert 0.25 < spent < 0.9 + (SLACK - 1)
+    speed_goal("seconds for a publish whose cause comes after 0.3 s", spent, 0.9)
     assert [a["causal"] for a in answers] == [True] * len(answers)
     bodies = [m["body"] for m in broker.read_all()]
     assert bodies[:2] == ["cause", "effect"]
@@ -235,11 +248,12 @@ def test_after_what_is_on_its_way(pair, face):
 
 @pytest.mark.long
 @pytest.mark.parametrize("face", FACES)
-def test_after_what_does_not_come(pair, face):
+def test_after_what_does_not_come(pair, face, speed_goal):
     # Broken if a publish waited for ever, was refused, or passed for one after its cause.
     broker, cursor, batch = pair
     spent, answers = seconds_of(lambda: face(broker, cursor, "effect"))
-    assert 0.95 < spent < 1.5 + (SLACK - 1)
+    assert spent > 0.95
+    speed_goal("seconds for a wait of 1 s", spent, 1.5)
     assert [a["causal"] for a in answers] == [False] * len(answers)
     assert broker.read_all()[0]["body"] == "effect"
     if "cursor" in answers[0]:  # it goes on from both, wherever that is
@@ -250,8 +264,8 @@ def test_after_what_does_not_come(pair, face):
         assert broker.http("GET", path).status in (200, 204)
 
 
-@pytest.mark.timed
-def test_what_does_not_come_is_waited_for_once(pair):
+@pytest.mark.long
+def test_what_does_not_come_is_waited_for_once(pair, speed_goal):
     # Broken if a client that moved from a broker that is gone publishes once a second, on its
     # connection or each time anew; or if what comes after all is not waited for any more.
     broker, cursor, batch = pair
@@ -266,21 +280,26 @@ def test_what_does_not_come_is_waited_for_once(pair):
     spent, causal = seconds_of(lambda: many(1))
     assert 0.95 < spent and causal == [False]
     spent, causal = seconds_of(lambda: many(200) + many(1) + many(1))
-    assert spent < 0.5 * SLACK and causal == 202 * [False]
+    assert causal == 202 * [False]
+    speed_goal("seconds for 202 messages that need not wait", spent, 0.5)
+    assert_no_wait(AFTER_WAIT_S, lambda: seconds_of(lambda: many(1))[0])
     for face in FACES:
-        spent, answers = seconds_of(lambda: face(broker, cursor, "effect"))
-        assert spent < 0.5 * SLACK and not any(a["causal"] for a in answers)
+        spent = publish_without_wait(face, broker, cursor, False)
+        speed_goal("seconds for a message that need not wait", spent, 0.5)
     with Peer(broker, ADDR).up() as link:
         later = threading.Timer(0.3, link.push, [batch])
         later.start()
         spent, causal = seconds_of(lambda: many(1))
-        assert 0.2 < spent < 0.9 + (SLACK - 1) and causal == [True]
+        assert causal == [True] or spent > 0.95, "the publish did not wait for its cause"
+        speed_goal("seconds for a publish whose cause comes after 0.3 s", spent, 0.9)
         later.join()
+        wait_body(broker, "cause")
+        assert many(1) == [True]
     conn.close()
 
 
 @pytest.mark.long
-def test_what_is_sent_together_waits_together(pair):
+def test_what_is_sent_together_waits_together(pair, speed_goal):
     # Broken if each of the publishes that stand behind one another waits for a second of its own.
     broker, cursor, batch = pair
     conn = JsonSocket(broker.port)
@@ -296,10 +315,12 @@ def test_what_is_sent_together_waits_together(pair):
         return [conn.read()["causal"] for _ in lines]
 
     spent, causal = seconds_of(lambda: send(lines))
-    assert 0.95 < spent < 1.5 + (SLACK - 1) and causal == 5 * [False]
+    assert 0.95 < spent < 0.95 * len(lines) * AFTER_WAIT_S and causal == 5 * [False]
+    speed_goal("seconds for a wait of 1 s", spent, 1.5)
     lines[0]["after"] = cursor  # what is sent later has a time of its own
     spent, causal = seconds_of(lambda: send(lines))
-    assert 0.95 < spent < 1.5 + (SLACK - 1) and causal == 5 * [False]
+    assert 0.95 < spent < 0.95 * len(lines) * AFTER_WAIT_S and causal == 5 * [False]
+    speed_goal("seconds for a wait of 1 s", spent, 1.5)
     conn.close()
 
 

@@ -6,7 +6,8 @@ import time
 
 import pytest
 
-from support.cluster import SLOW, free_ports, wait_for
+from support.cluster import free_ports, wait_for
+from support.speed import HUNG_S
 
 IDLE_WINDOW = 5.5  # a whole HEADS leaves every 5 s
 
@@ -19,8 +20,8 @@ def bytes_in_window(cluster):
     return sum(r.bytes for r in cluster.relays) - before
 
 
-@pytest.mark.timed
-def test_a_burst_of_300_connections(cluster):
+@pytest.mark.long
+def test_a_burst_of_300_connections(cluster, speed_goal):
     # Broken if a closed socket loses what was written, or if redundant copies travel.
     brokers = cluster.make(3, relays=True)
     cluster.wait_linked()
@@ -33,7 +34,7 @@ def test_a_burst_of_300_connections(cluster):
         with socket.create_connection((brokers[0].ip, brokers[0].port), timeout=10) as s:
             s.sendall(json.dumps(request).encode())
     for s in subscribers:
-        s.wait_count(300, timeout=2)
+        s.wait_count(300, timeout=HUNG_S)
     took = time.monotonic() - start
     for s in subscribers:
         assert sorted(s.bodies()) == bodies
@@ -42,8 +43,7 @@ def test_a_burst_of_300_connections(cluster):
     payload = sum(len(b) for b in bodies)
     headers = 300 * 64  # topic, lengths, digests, a batch of its own for some
     assert moved <= 1.2 * 2 * (payload + headers), f"{moved} bytes for {payload}"
-    if not SLOW:
-        assert took < 2, f"{took} s"
+    speed_goal("seconds for a burst of 300 connections", took, 2)
 
 
 @pytest.mark.long

@@ -12,8 +12,9 @@ from support import browser_page, groups, mqtt, npm
 from support.cluster import SLOW, free_ports, hearsay, pause, wait_for
 from support.disk import MiB, Shim, SmallDisk
 from support.endpoint import Endpoint
-from support.hooks import hook, reload, reports, start, write
+from support.hooks import hook, reports, start, write
 from support.messages import bodies
+from support.reloading import reload
 
 pytestmark = pytest.mark.loopback_only
 

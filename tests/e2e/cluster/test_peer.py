@@ -777,8 +777,8 @@ def test_what_a_batch_depends_on_comes_first(broker):
 # ---- pulling ---------------------------------------------------------------------
 
 
-@pytest.mark.timed
-def test_a_head_that_never_came_is_pulled(broker):
+@pytest.mark.long
+def test_a_head_that_never_came_is_pulled(broker, speed_goal):
     # Broken if a lost push is lost for good, is asked for at once although it is on its way,
     # or if the vector asks for what is here.
     broker.publish("x", "own")
@@ -790,15 +790,16 @@ def test_a_head_that_never_came_is_pulled(broker):
         lost_batch = lost.batch("lost")
         start = time.monotonic()
         link.say_heads({lost.id: 1})
-        f = link.expect("PULL", 3)
+        f = link.expect("PULL")
         took = time.monotonic() - start
         assert f["have"] == {**own, here.id: 2} and f["credit"] > 0
-        assert 0.14 < took < (2 if SLOW else 1), took
-        start = time.monotonic()
-        f = link.expect("PULL", 5)
-        took = time.monotonic() - start
+        assert took > 0.14
+        speed_goal("seconds until the first PULL", took, 1)
+        f = link.expect("PULL")
+        both_took = time.monotonic() - start
         assert f["have"] == {**own, here.id: 2}
-        assert 0.45 < took < (3 if SLOW else 1.5), took
+        assert both_took > 0.14 + 0.45
+        speed_goal("seconds until the second PULL", both_took - took, 1.5)
         link.push({**lost_batch, "flags": 1})
         link.expect_head(lost.id, 1)
         quiet(link, 1, "PULL")
@@ -834,7 +835,7 @@ def filled(broker, link):
     return {int(s, 16): n for s, n in broker.vector().items()}
 
 
-def served(link, have, credit):
+def served(link, have, credit, expected_count):
     """What a PULL brings, under the credit; more is granted only when it is used up."""
     got, left = [], credit
     link.send(pull(have, credit))
@@ -844,7 +845,7 @@ def served(link, have, credit):
             left += credit
             link.say("CREDIT", more=credit)
         try:
-            f = link.expect("PUSH", 1.5 if SLOW else 0.7)
+            f = link.expect("PUSH", 30 if len(got) < expected_count else 0.7)
         except TimeoutError:
             return got
         assert f["flags"] == 1
@@ -872,19 +873,19 @@ def test_a_pull_is_served_in_order_under_credit(broker):
     order = "SELECT stream, first FROM batches ORDER BY lsn"
     with Peer(broker, ADDR).up() as link:
         vector = filled(broker, link)
-        got = served(link, {}, 300_000)
+        got = served(link, {}, 300_000, len(broker.sqlite(order)))
         check_chains(got, vector)
         assert [f"{b['stream']}|{b['first']}" for b in got] == broker.sqlite(order)
     broker.restart()
     with Peer(broker, ADDR).up() as link:
         assert {h["stream"]: h["head"] for h in link.full["heads"]} == vector
-        again = served(link, {}, 300_000)
+        again = served(link, {}, 300_000, len(got))
         assert [b.raw for b in again] == [b.raw for b in got]
         # A part: above what we say we have, and nothing of what we freeze.
         have = {**vector, got[0]["stream"]: U63_MAX}
         b = next(x for x in reversed(got) if x["stream"] != got[0]["stream"])
         have[b["stream"]] = b["first"] - 1
-        assert [x.raw for x in served(link, have, 1 << 30)] == [b.raw]
+        assert [x.raw for x in served(link, have, 1 << 30, 1)] == [b.raw]
 
 
 def test_a_pull_takes_the_place_of_the_one_before(broker):

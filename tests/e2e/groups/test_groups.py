@@ -221,17 +221,20 @@ def test_a_full_disk_keeps_no_work(cluster):
 
 
 @pytest.mark.long
-def test_a_worker_does_not_wait_while_a_backlog_is_counted(broker):
+def test_a_worker_does_not_wait_while_a_backlog_is_counted(broker, speed_goal):
     # Broken if messages that nobody asked for yet hold up those that a worker waits for.
     lines = b'{"topic":"t/a","body":"x"}\n' * 20_000
     make(broker)
-    waits = []
+    publishes, waits = [], []
     for _ in range(8):
+        began = time.monotonic()
         assert broker.http("POST", "/topics", lines, {"Content-Type": "application/x-ndjson"}).status == 200
+        publishes.append(time.monotonic() - began)
         began = time.monotonic()
         assert take(broker, limit=100)
         waits.append(time.monotonic() - began)
-    assert sorted(waits)[4] < 0.2, waits
+    assert sorted(waits)[4] < sorted(publishes)[4], (waits, publishes)
+    speed_goal("seconds for a take beside a backlog", sorted(waits)[4], 0.2)
 
 
 @pytest.mark.both_engines

@@ -39,7 +39,7 @@ def wait_until_read(broker):
 
 
 @pytest.mark.parametrize("kind", [*TAKES, "mqtt"])
-def test_ten_thousand_workers_only_disconnect(broker, kind):
+def test_ten_thousand_workers_only_disconnect(broker, kind, speed_goal):
     # Broken if a message went to a worker that has left, or lost an attempt to it, or if such
     # workers stayed in the group or in memory.
     start_group(broker)
@@ -54,7 +54,7 @@ def test_ten_thousand_workers_only_disconnect(broker, kind):
     began = time.monotonic()
     broker.publish("t/a", "second")
     assert [(m["body"], m["attempt"]) for m in take(broker)] == [("second", 1)]
-    assert harness.SLOW or time.monotonic() - began < 1
+    speed_goal("seconds for a take after 10,000 workers have left", time.monotonic() - began, 1)
     assert [w["messages"] for w in show(broker)["workers"]] == [1]
     harness.wait_for(lambda: broker.metric("conns_open") < 5, what="their end")
     assert harness.SLOW or broker.resident_kib() - before < 16 << 10

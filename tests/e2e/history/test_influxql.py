@@ -12,11 +12,12 @@ from support import rights
 from support.charts import HOUR, ON, import_text, iso, midnight, publish, settle
 from support.cluster import Broker, Cluster, Http, wait_for
 from support.influx import FORM, ask, influxd, lines_of, need, rows, write
+from support.speed import HUNG_S
 
 
 @pytest.fixture
 def http(broker: Broker) -> Iterator[Http]:
-    with Http(broker.port) as connection:
+    with Http(broker.port, timeout=HUNG_S) as connection:
         yield connection
 
 
@@ -81,7 +82,7 @@ def test_each_way_to_log_in_works_and_no_password_reaches_the_log(cluster: Clust
     assert "s3cret" not in broker.stderr() and b"s3cret" not in rights.ask(broker, "GET", "/refusals").body
 
 
-@pytest.mark.timed
+@pytest.mark.long
 def test_a_request_beyond_a_limit_gets_an_answer_that_names_it(broker: Broker, http: Http) -> None:
     publish(broker, [(f"many/{i}", 1) for i in range(10001)] + [("a" * 40 + "!", 1)])
     for text, cause in (("SELECT max(value) FROM mqtt_consumer GROUP BY topic", "more than 10000 topics"),

@@ -138,6 +138,7 @@ METHODS = [
 
 DEEP = b'{"type":"publish","topic":"t","message":"m","x":' + b"[" * 40 + b"]" * 40 + b"}"
 # name, bytes; the connection lives on in every case.
+# The large inputs are functions, so that only the worker that sends them builds them.
 JSON = [
     ("no type", b'{"topic":"t","message":"m"}'),
     ("unknown type", b'{"type":"shout","topic":"t","message":"m"}'),
@@ -172,12 +173,12 @@ JSON = [
     ("topics to publish to", b'{"type":"publish","topic":["t"],"message":"m"}'),
     ("bad cursor", b'{"type":"subscribe","topic":"a","cursor":"nonsense"}'),
     ("cursor a number", b'{"type":"subscribe","topic":"a","cursor":1}'),
-    ("message too long", b'{"type":"publish","topic":"t","message":"' + b"a" * ((16 << 20) + 1) + b'"}'),
+    ("message too long", lambda: b'{"type":"publish","topic":"t","message":"' + b"a" * ((16 << 20) + 1) + b'"}'),
     ("half a surrogate", b'{"type":"publish","topic":"t","message":"\\ud800"}'),
     ("garbage behind", b'{"type":"publish","topic":"t"}garbage'),
     ("not closed properly", b'{"type":"publish","topic":"t"]'),
     ("unquoted key", b"{type:1}"),
-    ("endless object", b'{"type":"publish","topic":"t","message":"' + b"a" * (33 << 20)),
+    ("endless object", lambda: b'{"type":"publish","topic":"t","message":"' + b"a" * (33 << 20)),
 ]
 
 
@@ -252,7 +253,7 @@ def test_json(broker, name, data):
     # Broken if what is no request is taken for one, or ends the connection without a reason.
     before = dump(broker)
     with Raw(broker) as raw:
-        raw.send(data)
+        raw.send(data() if callable(data) else data)
         error = raw.json_line()
         assert error["type"] == "error" and error["error"]
         raw.send(b'\n{"type":"subscribe","topic":"still/here","ack":true}\n')
@@ -309,7 +310,7 @@ def test_ten_thousand_rounds_leave_memory_flat(cluster):
     broker = cluster.make(1, env={"ASAN_OPTIONS": "quarantine_size_mb=1"})[0]
     publish(broker, "before", "kept")
     harness.wait_for(lambda: get_json(broker, "/cluster")["coordinator"], 20, "a coordinator")
-    rows = [r[1] for r in HTTP + JSON if len(r[1]) < 50000]
+    rows = [r[1] for r in HTTP + JSON if not callable(r[1]) and len(r[1]) < 50000]
     rows += [line + b" HTTP/1.1\r\n" + HOST + b"Content-Length: 0\r\n\r\n" for line, _ in METHODS]
     before = dump(broker)
 

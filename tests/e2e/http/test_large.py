@@ -14,7 +14,7 @@ from contextlib import closing
 import pytest
 
 from support import mqtt, peer
-from support.cluster import BIN, SLOW, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
+from support.cluster import BIN, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
 from support.disk import runs_as_root
 from support.mixed_cluster import group
 from support.peer import parts
@@ -297,7 +297,7 @@ def test_beside_an_older_release(cluster, commit):
     old, a, b = group(cluster, build(commit), BIN, BIN)
     body = picture()
     a.publish("cam", b"before")
-    answer = a.http("POST", f"/topics/cam?acks=all&timeout={15 if SLOW else 2}s", body)
+    answer = a.http("POST", "/topics/cam?acks=all&timeout=15s", body)
     assert (answer.status, answer.json()["copies"]) == (202, 2)
     a.publish("cam", b"after", "?acks=all&timeout=20s")
     cluster.wait_equal()

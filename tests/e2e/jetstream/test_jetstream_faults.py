@@ -13,6 +13,7 @@ import pytest
 from support import nats
 from support.cluster import ROOT, JsonSocket, free_ports, pause, wait_for
 from support.jetstream import RECOVERY_S, Worker
+from support.speed import assert_no_wait
 
 sys.path.append(os.path.join(ROOT, "tests", "chaos"))
 import check  # noqa: E402
@@ -212,7 +213,7 @@ def test_leaders_move_and_servers_and_brokers_fail(cluster):
     run.judge()
 
 
-def test_without_a_majority(cluster):
+def test_without_a_majority(cluster, speed_goal):
     run = Run(cluster, "--tail-bytes", "0")  # history comes from the servers
     a = run.brokers[0]
     first = a.poll("t/2", extra="&limit=20")[0]
@@ -222,11 +223,14 @@ def test_without_a_majority(cluster):
         s.kill()
     wait_for(lambda: a.http("GET", "/readyz").status == 503, 30, "503 at /readyz")
 
-    for n in range(TOPICS):
+    def refuse(n):
         began = time.monotonic()
         answer = a.http("POST", f"/topics/t/{n}", b"refused")
         assert (answer.status, answer.json()["code"]) == (503, "not_ready"), answer
-        assert time.monotonic() - began < 2, "the broker waited for the servers"
+        return time.monotonic() - began
+
+    for n in range(TOPICS):
+        speed_goal("seconds for a refusal without a majority", assert_no_wait(2, lambda: refuse(n)), 2)
     assert "NOT READY" in a.cli("status").stdout
 
     def read():

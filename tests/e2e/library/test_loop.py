@@ -62,13 +62,14 @@ def at(*brokers):
 
 
 @pytest.mark.long
-def test_idle(programs, broker):
+def test_idle(programs, broker, speed_goal):
     # Broken if the descriptor is readable while there is nothing to do, or a poll that ended is
     # not followed by another: polls of 1 s, over 5 s.
     got, _ = probe(programs[1], at(broker), 300, idle_ms=5000, answer_ms=2000)
     assert got["receipts"] == got["messages"] == 300
     assert 4 <= got["idle_calls"] < 60, got
-    assert got["longest_ms"] < 250, got
+    assert got["longest_ms"] < 0.9 * 1000, "a call has waited for a poll"
+    speed_goal("milliseconds for the longest call", got["longest_ms"], 250)
 
 
 @pytest.mark.long
@@ -80,17 +81,18 @@ def test_idle_without_a_broker(programs, broker):
 
 
 @pytest.mark.long
-def test_a_broker_is_killed(programs, three):
+def test_a_broker_is_killed(programs, three, speed_goal):
     # Broken if the descriptors do not tell of the failure, or of the broker that takes over.
     a, b, _ = three.brokers
     got, last = probe(programs[1], at(a, b), 3000, during=a.kill)
     assert got["receipts"] == got["messages"] == 3000
     assert last == at(b)[0]
-    assert got["longest_ms"] < 250, got
+    assert got["longest_ms"] < 0.9 * 3000, "a call has waited for connect_ms"
+    speed_goal("milliseconds for the longest call", got["longest_ms"], 250)
 
 
 @pytest.mark.long
-def test_a_broker_stands_still(programs, three):
+def test_a_broker_stands_still(programs, three, speed_goal):
     # Broken if a call waits for an answer, or nothing wakes the loop when none comes in time.
     a, b, _ = three.brokers
     try:
@@ -99,11 +101,12 @@ def test_a_broker_stands_still(programs, three):
         a.resume()
     assert got["receipts"] == got["messages"] == 1000
     assert last == at(b)[0]
-    assert got["longest_ms"] < 250, got
+    assert got["longest_ms"] < 0.9 * 2000, "a call has waited for answer_ms"
+    speed_goal("milliseconds for the longest call", got["longest_ms"], 250)
 
 
 @pytest.mark.ci
-def test_a_machine_that_says_nothing(programs, broker):
+def test_a_machine_that_says_nothing(programs, broker, speed_goal):
     # Broken if connecting waits: nobody answers at the first address of the list.
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", free_ports(1)[0]))
@@ -122,7 +125,8 @@ def test_a_machine_that_says_nothing(programs, broker):
                 s.close()
     assert got["receipts"] == got["messages"] == 200
     assert last == at(broker)[0]
-    assert got["longest_ms"] < 250, got
+    assert got["longest_ms"] < 0.9 * 1500, "a call has waited for connect_ms"
+    speed_goal("milliseconds for the longest call", got["longest_ms"], 250)
     assert got["calls"] < 20000, got
 
 

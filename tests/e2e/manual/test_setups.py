@@ -13,10 +13,11 @@ import tempfile
 
 import pytest
 
-from support.cluster import BIN, SLOW, Http, clean_env, wait_for
+from support.cluster import BIN, Http, clean_env, wait_for
 from support.disk import cannot
 from support.documents import blocks, source
 from support.reader import pattern
+from support.speed import HUNG_S
 
 PAGE, HERE = "SECURITY.md", "10.9.0.1"
 HOSTS = f"127.0.0.1 localhost\n{HERE} broker.lan\n"
@@ -67,7 +68,7 @@ class Shell:
         before, end = len(self.said()), f"end of block {self.pasted}\n"
         self.process.stdin.write(f"{text}echo {end}")
         self.process.stdin.flush()
-        wait_for(lambda: end in self.said(), 30, f"the end of:\n{text}")
+        wait_for(lambda: end in self.said(), HUNG_S, f"the end of:\n{text}")
         said = self.said()[before:]
         assert "FAILED: " not in said, said
         return said
@@ -99,9 +100,9 @@ def status(ip, method, path, user=None, secret=None):
     """Of a request without TLS; None: there is no broker."""
     login = base64.b64encode(f"{user}:{secret}".encode()).decode()
     try:
-        with Http(3000, ip, 60 if SLOW else 5) as http:  # under a sanitizer, the check of a password takes seconds
+        with Http(3000, ip, HUNG_S) as http:  # On a busy machine, the check of a password takes seconds.
             return http(method, path, "x" if method == "POST" else None, {"Authorization": "Basic " + login} if user else {}).status
-    except OSError:
+    except ConnectionError:
         return None
 
 
@@ -177,7 +178,7 @@ def test_a_set_up_works_as_it_is_written(story):
     spaces = ["unshare", "-rnm"]
     if subprocess.run([*spaces, "true"], capture_output=True).returncode != 0:
         cannot("no namespaces here; run as root, or allow user namespaces")
-    done = subprocess.run([*spaces, sys.executable, __file__, story], capture_output=True, text=True, timeout=200)
+    done = subprocess.run([*spaces, sys.executable, __file__, story], capture_output=True, text=True, timeout=2 * HUNG_S)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from support.client import Client
 from support.cluster import curl, free_ports, hearsay, wait_for
+from support.speed import seconds_of
 
 
 def test_the_walk_through(cluster):
@@ -53,14 +54,20 @@ def coordinator_line(status):
     return next((x for x in status.splitlines() if "coordinator" in x.lower()), "")
 
 
-@pytest.mark.timed
-def test_a_publish_is_heard_at_once(three):
+@pytest.mark.long
+def test_a_publish_is_heard_at_once(three, speed_goal):
     # Broken if delivery waits for a tick of gossip instead of following the push.
     subscriber = three.brokers[1].subscribe("stocks")
     done = three.brokers[0].cli("publish", "--topic", "stocks", "Stock update")
     assert done.returncode == 0, done.stderr
-    subscriber.wait_count(1, timeout=1)
+    speed_goal("seconds until another broker delivers", seconds_of(lambda: subscriber.wait_count(1))[0], 1)
     assert subscriber.bodies() == ["Stock update"]
+    # Without pushes, each message would need a pull. A push that a busy machine delays may cause one, too.
+    pulls = three.brokers[1].metric("pulls_total")
+    for count in range(2, 22):
+        three.brokers[0].publish("stocks", "Another update")
+        subscriber.wait_count(count)
+    assert three.brokers[1].metric("pulls_total") - pulls < 10
     subscriber.close()
 
 

@@ -1,10 +1,12 @@
 """Each limit of MQTT has an option and an answer: docs/reference/MQTT.md, Limits."""
 import struct
+import time
 
 import pytest
 
 from support.cluster import wait_for
 from support.mqtt import Wire, length, packet, subscribe, text
+from support.speed import HUNG_S
 
 UNSUPPORTED, QUOTA = 0x84, 0x97
 
@@ -100,14 +102,17 @@ def test_a_will_has_the_limits_of_other_messages(limited):
     assert len(broker.poll("#")[0]) == 1
 
 
-def test_ten_thousand_filters_at_once(broker):
+def test_ten_thousand_filters_at_once(broker, speed_goal):
     # Broken if a home automation that subscribes to each of its devices could not, or got a message for each filter.
-    with Wire(broker) as w:
+    with Wire(broker, HUNG_S) as w:
         w.connect(b"me", version=5)
+        began, reads = time.monotonic(), broker.metric("reads_total")
         w.send(packet(0x82, b"\0\1\0" + b"".join(text(b"t/%d/+" % i) + b"\1" for i in range(10001))))
         assert w.read() == (0x90, b"\0\1\0" + 10000 * b"\1" + bytes([QUOTA]))
         broker.publish("t/9999/state", "on")
         assert w.read() == (0x32, text(b"t/9999/state") + b"\0\1\0on")
+    assert broker.metric("reads_total") - reads < 1.1 * 10000
+    speed_goal("seconds to subscribe to 10,000 filters", time.monotonic() - began, 10)
 
 
 def test_answers_come_behind_whatever_waits(broker):

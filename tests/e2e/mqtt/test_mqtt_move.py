@@ -7,6 +7,7 @@ import pytest
 
 from support import cluster as harness
 from support.mqtt import Client, Wire, packet, properties, subscribe, text
+from support.speed import HUNG_S
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 
@@ -90,7 +91,7 @@ def test_what_is_in_flight_goes_along(three):
 def test_thousands_of_filters_go_along(three):
     # Broken if a client with many filters missed what some of them match.
     a, b, _ = three.brokers
-    with Wire(a) as w:
+    with Wire(a, HUNG_S) as w:
         w.connect(b"me", clean=False)
         for first in range(0, 2500, 500):
             w.send(packet(0x82, b"\0\1" + b"".join(text(b"f/+/%d" % i) + b"\1" for i in range(first, first + 500))))
@@ -98,7 +99,7 @@ def test_thousands_of_filters_go_along(three):
     for i in (0, 999, 1000, 2499):
         a.publish(f"f/1/{i}", "missed")
     three.wait_equal()
-    with Wire(b) as w:
+    with Wire(b, HUNG_S) as w:
         w.send(packet(0x10, text(b"MQTT") + b"\4\0\0\0" + text(b"me")), packet(0x30, text(b"f/1/9") + b"later"))
         assert w.read() == (0x20, b"\1\0")
         got = [w.read()[1] for _ in range(5)]

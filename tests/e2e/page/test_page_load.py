@@ -102,7 +102,7 @@ def test_a_page_that_is_open_for_long(broker):
     load.end()
     print(f"{passed} messages in {took:.0f} s: heap {grown / 1024:+.0f} KiB, {both - alone:+.2%} of a core, "
           f"at most {most} rows a second, {shown} counted, {received / 1024:.0f} KiB received")
-    assert passed > 0.8 * A_SECOND * SECONDS
+    assert not IS_BENCHMARK or passed > 0.8 * A_SECOND * SECONDS
     assert grown < HEAP_GROWS
     assert 0 < received < passed * BODY_BYTES / 4
     assert not IS_BENCHMARK or both - alone < COSTS

@@ -17,6 +17,7 @@ import pytest
 from support import cluster as harness
 from support.cluster import JsonSocket, is_listening, wait_for
 from support.mqtt import V311, V5, Client, properties
+from support.speed import assert_no_wait, seconds_of
 from support.users import SECRET, add, basic, change, digest
 
 
@@ -242,17 +243,19 @@ def test_topics_are_listed_to_who_may_read_them(broker):
         assert listed == ({"a/x", "b/x"} if user in ("all", "admin") else {"a/x"} if user == "reader" else set())
 
 
-def test_a_short_list_between_hidden_topics(cluster):
+def test_a_short_list_between_hidden_topics(cluster, speed_goal):
     # Broken if the broker looks at the topics one by one for a user who may read few of them.
     one = cluster.make(1)[0]
     add_users(one)
     text = "\n".join(f'{{"topic":"{name}","body":"x"}}' for name in ("a/1", *(f"b/{i}" for i in range(20000)), "a/2"))
     assert one.http("POST", "/topics", text, basic("all") | {"Content-Type": "application/x-ndjson"}).status == 200
-    before = one.cpu_seconds()
+    before, turns = one.cpu_seconds(), one.metric("turn_seconds_count", headers=basic("monitor"))
     for limit, listed in ((1, ["a/1"]), (2, ["a/1", "a/2"]), (3, ["a/1", "a/2"])):
         got = one.http("GET", f"/topics?limit={limit}", headers=basic("reader")).json()
         assert [t["topic"] for t in got["topics"]] == listed and got["total"] == len(listed)
-    assert one.cpu_seconds() - before < 0.3
+    # Each trip to the thread that reads the topics takes a turn of the loop.
+    assert one.metric("turn_seconds_count", headers=basic("monitor")) - turns < 2000
+    speed_goal("processor seconds for three short lists", one.cpu_seconds() - before, 0.3)
 
 
 def test_operators_calls(broker):
@@ -341,8 +344,8 @@ def slow_hash(password, iterations, salt=b"0123456789ab"):
 
 
 def log_in_together(broker, logins):
-    """Of each: the status, and the seconds until it came."""
-    conns, begin, came = {}, time.monotonic(), []
+    """Of each: the status, and the broker's processor seconds until it came."""
+    conns, begin, came = {}, broker.cpu_seconds(), []
     for user, password in logins:
         sock = socket.create_connection((broker.host, broker.port), timeout=60)
         sock.sendall(f"GET /topics HTTP/1.1\r\nHost: localhost\r\nAuthorization: "
@@ -350,7 +353,7 @@ def log_in_together(broker, logins):
         conns[sock] = user
     while conns:
         for sock in select.select(list(conns), [], [], 60)[0]:
-            came.append((int(sock.recv(4096).split()[1]), time.monotonic() - begin))
+            came.append((int(sock.recv(4096).split()[1]), broker.cpu_seconds() - begin))
             del conns[sock]
             sock.close()
     return came
@@ -404,25 +407,32 @@ def test_json_says_what_may_not_be_read(broker):
     conn.close()
 
 
-@pytest.mark.timed
+@pytest.mark.long
 @pytest.mark.parametrize("method, path", [("GET", "/topics"), ("POST", "/topics/a/x")])
-def test_a_wrong_login_counts_once(broker, method, path):
+def test_a_wrong_login_counts_once(cluster, method, path, speed_goal):
     # Broken if a login that waits behind publishes is refused again with each answer, and locks its user out.
     def ask(method, path, user, secret):
         return (f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n"
                 f"Authorization: {basic(user, secret)['Authorization']}\r\n\r\n").encode()
-    begin = time.monotonic()
-    with socket.create_connection((broker.host, broker.port), timeout=20) as sock:
-        for _ in range(50):
-            sock.sendall(ask("POST", "/topics/a/x", "all", SECRET["all"]))
-        sock.sendall(ask(method, path, method, "x"))
-        answers = b""
-        while b" 401 " not in answers:
-            answers += sock.recv(65536)
-    assert answers.count(b" 201 ") == 50
-    for _ in range(3):  # the fifth would have to wait
-        assert broker.http("GET", "/topics", headers=basic(method, "x")).status == 401
-    assert time.monotonic() - begin < 0.9
+
+    def measure():
+        broker.restart()  # The broker forgets the wrong logins.
+        begin = time.monotonic()
+        with socket.create_connection((broker.host, broker.port), timeout=20) as sock:
+            for _ in range(50):
+                sock.sendall(ask("POST", "/topics/a/x", "all", SECRET["all"]))
+            sock.sendall(ask(method, path, method, "x"))
+            answers = b""
+            while b" 401 " not in answers:
+                answers += sock.recv(65536)
+        assert answers.count(b" 201 ") == 50
+        for _ in range(3):  # the fifth would have to wait
+            assert broker.http("GET", "/topics", headers=basic(method, "x")).status == 401
+        return time.monotonic() - begin
+
+    broker = cluster.make(1)[0]
+    add_users(broker)
+    speed_goal("seconds for 50 publishes and four wrong logins", assert_no_wait(1, measure), 0.9)
 
 
 def test_each_refused_login_is_told(broker):
@@ -458,24 +468,26 @@ def test_a_password_is_checked_once_for_all_who_have_it(broker):
     assert broker.cpu_seconds() - before < 10 * (time.process_time() - begin) + 0.5
 
 
-@pytest.mark.timed
+@pytest.mark.long
 def test_passwords_that_were_checked_are_remembered(cluster):
     # Broken if hundreds of devices with their own passwords have them checked again at each request.
     one, count = cluster.make(1)[0], 600
     for i in range(count):
         add(one, f"own{i}", hash=slow_hash(f"of {i}", 10000, salt=b"%012d" % i))
 
-    def cpu_of_round():
+    def cpu_of_round(login):
         before = one.cpu_seconds()
         with harness.Http(one.port) as http:
             for i in range(count):
-                assert http("GET", "/latest/a", headers=basic(f"own{i}", f"of {i}")).status == 403
+                assert http("GET", "/latest/a", headers=login(i)).status == 403
         return one.cpu_seconds() - before
-    first = cpu_of_round()
-    assert cpu_of_round() < 0.07 * first
+    add(one, "cheap", hash=digest("of cheap"))
+    first, second = (cpu_of_round(lambda i: basic(f"own{i}", f"of {i}")) for _ in range(2))
+    requests_alone = cpu_of_round(lambda i: basic("cheap", "of cheap"))
+    assert second - requests_alone < 0.07 * first
 
 
-@pytest.mark.timed
+@pytest.mark.long
 def test_who_was_checked_waits_for_few_others(broker):
     # Broken if the first of many slow passwords is answered only when all are checked.
     made = slow_hash("x", 1).replace("$7$1$", "$7$2000000$")
@@ -509,12 +521,13 @@ def test_another_login_takes_the_rights_of_the_one_before(broker):
     conn.close()
 
 
-def test_each_further_guess_waits(broker):
+def test_each_further_guess_waits(broker, speed_goal):
     # Broken if a password can be guessed as fast as the network carries guesses.
     begin = time.monotonic()
     for _ in range(5):
         assert broker.http("GET", "/topics", headers=basic("nothing", "guess")).status == 401
-    assert 0.9 < time.monotonic() - begin < 5
+    assert time.monotonic() - begin > 0.9
+    speed_goal("seconds for five guesses", time.monotonic() - begin, 5)
     assert broker.http("GET", "/topics", headers=basic("all")).status == 200
     assert "refused the login of 'nothing' from 127.0.0.1" in broker.stderr()
     assert "guess" not in broker.stderr()
@@ -531,17 +544,24 @@ def test_a_secret_in_the_place_of_a_name(broker):
     assert secret not in broker.stderr()
 
 
-@pytest.mark.timed
-def test_old_secrets_at_one_address_stop_nobody_else(broker):
+@pytest.mark.long
+def test_old_secrets_at_one_address_stop_nobody_else(cluster, speed_goal):
     # Broken if a device with an old secret makes those behind the same router wait.
     def ask(headers):
         return broker.http("GET", "/topics", headers=headers).status
-    wrong, right = [{"Authorization": f"Bearer {secret}"} for secret in ("old", SECRET["reader"])]
-    for headers in (wrong, basic("reader", "old")):
-        assert [ask(headers) for _ in range(4)] == [401] * 4
-    begin = time.monotonic()
-    assert ask(right) == ask(basic("reader")) == 200
-    assert time.monotonic() - begin < 0.7
+
+    def measure():
+        broker.restart()  # The broker forgets the wrong logins.
+        wrong, right = [{"Authorization": f"Bearer {secret}"} for secret in ("old", SECRET["reader"])]
+        for headers in (wrong, basic("reader", "old")):
+            assert [ask(headers) for _ in range(4)] == [401] * 4
+        begin = time.monotonic()
+        assert ask(right) == ask(basic("reader")) == 200
+        return time.monotonic() - begin
+
+    broker = cluster.make(1)[0]
+    add_users(broker)
+    speed_goal("seconds for two right logins after wrong ones", assert_no_wait(1, measure), 0.7)
 
 
 def test_secrets_stand_nowhere(broker):
@@ -575,13 +595,16 @@ def may_read(broker, user, topic="a/x"):
     return broker.http("GET", f"/topics/{topic}?wait=0", headers=basic(user)).status in (200, 204)
 
 
-@pytest.mark.timed
-def test_a_change_counts_at_once_everywhere(cluster):
+@pytest.mark.long
+def test_a_change_counts_at_once_everywhere(cluster, speed_goal):
     # Broken if somebody who was removed goes on reading, at any broker.
+    def wait_briefly(condition, what):
+        speed_goal(f"seconds until {what}", seconds_of(lambda: wait_for(condition, what=what))[0], 1)
+
     brokers = cluster.make(3)
     cluster.wait_linked()
     add_users(brokers[0])
-    wait_for(lambda: all(may_read(b, "reader") for b in brokers), 1, "the users at each broker")
+    wait_briefly(lambda: all(may_read(b, "reader") for b in brokers), "the users at each broker")
     conn = json_login(brokers[1], "reader")
     conn.send({"type": "subscribe", "topic": "a/#", "ack": True})
     assert conn.read()["type"] == "subscribed"
@@ -592,11 +615,12 @@ def test_a_change_counts_at_once_everywhere(cluster):
     assert change(brokers[0], "reader", subscribe=["b/#"]).status == 200
     begin = time.monotonic()
     assert conn.read()["type"] == "error" and conn.read() is None
-    assert gone.wait(1) and time.monotonic() - begin < 1
+    assert gone.wait(10)
+    speed_goal("seconds until a changed user is disconnected", time.monotonic() - begin, 1)
     mqtt.close()
     assert not may_read(brokers[1], "reader") and may_read(brokers[2], "reader", "b/x")
     assert change(brokers[2], "reader", "DELETE").json() == {"removed": True}
-    wait_for(lambda: not any(may_read(b, "reader", "b/x") for b in brokers), 1, "the end of a user")
+    wait_briefly(lambda: not any(may_read(b, "reader", "b/x") for b in brokers), "the end of a user")
     brokers[1].restart()
     assert not may_read(brokers[1], "reader", "b/x") and may_read(brokers[1], "all")
 

@@ -6,6 +6,7 @@ import os
 import sqlite3
 
 from support.cluster import free_ports, hearsay
+from support.speed import HUNG_S
 from support.terminal import Terminal
 
 
@@ -104,11 +105,11 @@ def test_commands_ignore_variables_that_do_not_fit(broker, tmp_path):
 
 def test_a_user_variable_asks_for_a_password_only_where_one_is_needed(broker):
     # Broken if a script that runs at a terminal waits for a password that nobody has, or if a person is not asked.
-    status = "status", "--port", str(broker.port)
+    status = "status", "--port", str(broker.port), "--timeout", f"{HUNG_S}s"  # A password is slow to check.
     terminal = Terminal(*status, env={"HEARSAY_USER": "ada"})
     assert "password" not in terminal.wait(f":{broker.port}")
     assert terminal.end() == 0
-    assert broker.cli("user", "add", "ada", "--role", "admin", "--password-stdin", stdin="sesame\n").returncode == 0
+    assert broker.cli("user", "add", "ada", "--role", "admin", "--password-stdin", stdin="sesame\n", timeout=HUNG_S).returncode == 0
     assert broker.cli("user", "add", "anonymous").returncode == 0
     terminal = Terminal(*status, env={"HEARSAY_USER": "ada"})
     terminal.wait("password of ada: ")

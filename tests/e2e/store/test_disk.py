@@ -11,9 +11,10 @@ import sqlite3
 import pytest
 
 from support import groups
-from support.cluster import SLOW, Http, JsonSocket, free_ports, hearsay, wait_for
+from support.cluster import Http, JsonSocket, free_ports, hearsay, wait_for
 from support.disk import MiB, Shim, runs_as_root
 from support.load import Worker
+from support.reloading import config_file, reload
 
 
 def post(broker, body, topic="load", query="", timeout=30):
@@ -196,14 +197,15 @@ def test_a_disk_at_the_edge_does_not_flap(cluster, small):
     assert 7 * MiB < a.disk.free() < 12 * MiB
 
 
-@pytest.mark.timed
+@pytest.mark.long
 @runs_as_root
 def test_retention_makes_room(cluster, small):
     # Broken if pages that retention freed within the file do not count as room.
-    a = small(free_ports(1)[0], 40 * MiB, "--disk-reserve", "8M", "--retention-bytes", "16M")
+    a = small(free_ports(1)[0], 40 * MiB, "--disk-reserve", "8M", *config_file(cluster, "retention-bytes = 1G\n"))
     a.start()
     acked, refused = fill(a, 200000)
-    assert refused or SLOW  # slow publishes leave retention the time to keep pace
+    assert refused
+    reload(a, "retention-bytes = 16M\n")  # Any earlier, retention could keep pace with slow publishes.
     newest = max(int(i.split("-")[1]) for i in acked)
     wait_for(lambda: takes(a), 10, "retention to make room")
     assert len(fill(a, 100000, 200)[0]) > 20
@@ -241,14 +243,14 @@ def lines(broker, count, bytes_each):
     return [json.loads(line) for line in a.body.splitlines()]
 
 
-@pytest.mark.timed
+@pytest.mark.long
 @runs_as_root
 def test_age_makes_room_on_a_small_disk(cluster, small):
     # Broken if what is written in one go takes the room that the WAL needs to be copied, and
     # retention to be stored: then nothing is ever taken again.
     ports = free_ports(2)
     cluster.write_peers(ports)
-    keep = ["--retention", "4s"]
+    keep = config_file(cluster, "retention = 1h\n")
     a = small(ports[0], 20 * MiB, "--disk-reserve", "2M", *keep).start(ready=False)
     b = cluster.add(ports[1], args=["--disk-reserve", "1M", *keep]).start(ready=False)
     for broker in (a, b):
@@ -262,13 +264,13 @@ def test_age_makes_room_on_a_small_disk(cluster, small):
         refused.extend(r["code"] for r in receipts if "lamport" not in r)
         return "lamport" in receipts[-1]
 
-    for i in range(100):  # a slow machine needs more of them until the disk is full
+    for _ in range(21):
         load(a)
         load(b)
-        if i >= 20 and "disk_full" in refused:
-            break
     # What was on its way to the store when the room ran out may be more than so small a reserve.
     assert "disk_full" in refused and set(refused) <= {"disk_full", "outcome_unknown"}
+    for broker in (a, b):  # Any earlier, retention could keep pace with slow publishes.
+        reload(broker, "retention = 4s\n")
     for _ in range(3):
         wait_for(lambda: load(a), 20, "retention to make room")
     cluster.wait_equal(timeout=30)

@@ -29,7 +29,7 @@ def rate_of(load, while_it):
 
 
 @pytest.mark.long
-def test_ten_questions_are_answered_under_load(broker):
+def test_ten_questions_are_answered_under_load(broker, speed_goal):
     # Broken if a question of SQL.md answers nothing, or holds up who publishes.
     assert len(questions()) >= 10
     broker.publish("stocks", "up")
@@ -42,6 +42,11 @@ def test_ten_questions_are_answered_under_load(broker):
     for _ in range(3):
         alone.append(rate_of(load, lambda: time.sleep(WINDOW_S)))
         asked.append(rate_of(load, lambda: ask(db, WINDOW_S)))
+    db.execute("BEGIN")
+    ask(db)
+    sent = load.sent
+    wait_for(lambda: load.acked > sent, 60, "publishes while a reader holds its transaction open")
+    db.rollback()
     load.stop()
     rows = dict(zip(questions(), ask(db)))
     empty = [q for q, n in rows.items() if n == 0 and not re.search(r"lag|floor|kind|BETWEEN", q)]
@@ -49,4 +54,4 @@ def test_ten_questions_are_answered_under_load(broker):
     first, last, count = db.execute("SELECT min(lsn), max(lsn), count(*) FROM messages").fetchone()
     assert (first, last, count) == (1, load.sent + 3, load.sent + 3)
     assert db.execute("SELECT count(*) FROM log").fetchone()[0] == count
-    assert statistics.median(asked) >= 0.8 * statistics.median(alone)
+    speed_goal("share of the rate that the questions cost", 1 - statistics.median(asked) / max(statistics.median(alone), 1), 0.2)
