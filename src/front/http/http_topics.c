@@ -149,8 +149,10 @@ finish_list(struct conn *c, struct http_conn *h, uint32_t total)
 {
     bool streams = h->topics->streams;
     render(&h->text, STR("]"));
-    if (h->topics->limited)
-        render_count(&h->text, "total", total);
+    if (h->topics->limited) {
+        render(&h->text, STR(",\"total\":"));
+        render_u64(&h->text, total);
+    }
     render(&h->text, STR("}\n"));
     if (streams)
         write_stream_part(c, h);
@@ -172,8 +174,10 @@ add_rows(const struct conn *c, struct http_conn *h, const struct topic_list *lis
         t->left--;
         render(&h->text, t->any ? STR(",{\"topic\":") : STR("{\"topics\":[{\"topic\":"));
         render_text(&h->text, list->at[i].name);
-        render_count(&h->text, "messages", list->at[i].count);
-        render_count(&h->text, "newest_lsn", list->at[i].newest_lsn);
+        render(&h->text, STR(",\"messages\":"));
+        render_u64(&h->text, list->at[i].count);
+        render(&h->text, STR(",\"newest_lsn\":"));
+        render_u64(&h->text, list->at[i].newest_lsn);
         render(&h->text, STR("}"));
         t->any = true;
     }

@@ -270,11 +270,12 @@ on_searched(struct range_visitor *v, struct conn *c, const struct range_result *
 static bool
 search_or_send(struct conn *c, struct series_request *r)
 {
-    struct field_search *s = mem_new(sizeof *s);
+    const struct grid    one_step = {.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
+    struct field_search *s        = mem_new(sizeof *s);
 
     *s = (struct field_search){.visitor = {search_message, .done = on_searched},
                                .request = r,
-                               .set     = {.grid      = {.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS},
+                               .set     = {.grid      = one_step,
                                            .range     = SPAN_ALL,
                                            .rules     = r->set.rules,
                                            .need      = NEEDS_POINTS,
