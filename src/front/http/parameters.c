@@ -86,19 +86,6 @@ explain_rule(const struct http_param *row, struct arena *arena)
     return text;
 }
 
-/* A client that encodes '/' would also encode a wildcard, so its "a%2F+" probably has a space as a
- * level.  A read keeps the wildcard, which matches that level, too.  A change must not guess. */
-static bool
-is_doubtful_wildcard(const struct http_ask *ask, struct str raw, struct str filter)
-{
-    struct str spaced;
-    if (ask->request->method == METHOD_GET || ask->request->method == METHOD_HEAD)
-        return false;
-    return (str_holds(raw, STR("%2F")) || str_holds(raw, STR("%2f"))) &&
-           http_form_decode(raw, arena_take(ask->arena, raw.n), &spaced) == ERR_OK &&
-           !str_eq(spaced, filter);
-}
-
 static void
 read_value(const struct http_params *params, const struct http_param *row, struct str raw,
            struct http_value *v, struct http_arguments *a)
@@ -115,9 +102,6 @@ read_value(const struct http_params *params, const struct http_param *row, struc
         note_mistake(a, row->wrong ? row->wrong : explain_rule(row, a->ask->arena));
     else if (!is_decoded && row->type != PARAM_TEXT)
         a->problem = (struct http_problem){400, "bad_request", HTTP_BAD_ESCAPE};
-    else if (row->type == PARAM_FILTER && is_doubtful_wildcard(a->ask, raw, v->text))
-        note_mistake(a, "a level '+' may be a space or the wildcard, so nothing was changed: write "
-                        "%20 for a space, or %2B for the wildcard");
 }
 
 /* ---- values that would be ignored ---- */

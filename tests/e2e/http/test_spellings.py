@@ -128,12 +128,9 @@ def test_influx_routes_drop_no_second_value(meter):
     assert meter.http("POST", "/api/v2/write?bucket=a&org=a&org=b&rp=a&rp=b", "m v=1").status == 204
 
 
-def test_a_change_does_not_take_a_blank_level_for_the_wildcard(broker):
-    # Broken if the topic "a/ /b" from urlencode() mutes, or hands to workers, all of a/+/b.
-    for method, path in ("POST", "/groups/g?"), ("POST", "/alarms/a/mute?for=1h&"), ("DELETE", "/alarms/a/mute?"):
-        answer = broker.http(method, path + "topic=a%2F+%2Fb")
-        assert answer.status == 400 and "%20" in answer.json()["detail"], path
-    meanings = {"a%2F%20%2Fb": "a/ /b", "a+b%2F%2B": "a b/+", "a/+/b": "a/+/b"}
+def test_a_whole_level_of_plus_stays_the_wildcard(broker):
+    # Broken if a filter from Go's url.PathEscape(), which leaves a plus as it is, no longer makes its group.
+    meanings = {"a%2F%20%2Fb": "a/ /b", "a+b%2F%2B": "a b/+", "a/+/b": "a/+/b", "a%2F+%2Fb": "a/+/b"}
     for i, (text, meant) in enumerate(meanings.items()):
         assert broker.http("POST", f"/groups/g{i}?topic={text}").status == 200
         assert broker.http("GET", f"/groups/g{i}").json()["topic"] == meant

@@ -41,8 +41,6 @@ def find_reason(name, values, old, new):
     """Returns why the difference is intended, or None."""
     if name in TOPIC_NAMES and "+" in values[0] and new[0] != 400:
         return "a plus is a space"
-    if values == ["a%2F+"] and "a space or the wildcard" in new[1]:
-        return "a change does not guess what a level means"
     if len(set(values)) == 2 and "two different values" in new[1]:
         return "a second value would be lost"
     if len(values) == 2 and values[0] == values[1] and re.search("once|repeated", old[1]):
