@@ -108,6 +108,17 @@ the_last_matching_rule_counts(void **state)
     blob_drop(rules);
 }
 
+/* Broken if the backlog of a long outage lands on today, or if a stopped clock is believed. */
+static void
+a_bridge_may_lag_a_year_and_a_device_a_month(void **state)
+{
+    (void)state;
+    assert_int_equal(time_of("meta-bridge-time: 2025-01-02T03:04:05Z\n", "1"), -365 * DAY_MS);
+    assert_int_equal(time_of("meta-bridge-time: 2025-01-02T03:04:04Z\n", "1"), 0);
+    assert_int_equal(time_of("meta-measured: 2025-12-03T03:04:05Z\n", "1"), -30 * DAY_MS);
+    assert_int_equal(time_of("meta-measured: 2025-12-03T03:04:04Z\n", "1"), 0);
+}
+
 int
 main(void)
 {
@@ -116,6 +127,7 @@ main(void)
         cmocka_unit_test(the_first_plausible_time_counts),
         cmocka_unit_test(a_local_time_is_read_in_the_zone_of_its_rule),
         cmocka_unit_test(the_last_matching_rule_counts),
+        cmocka_unit_test(a_bridge_may_lag_a_year_and_a_device_a_month),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -198,14 +198,57 @@ limits(void **state)
     expect("SELECT x FROM /^(.*?){30}(.*?){30}[ab]{2}/", "too many steps");
 }
 
+/* Broken if one comparison decides for another one on the same tag or field. */
+static void
+each_comparison_counts(void **state)
+{
+    (void)state;
+    expect("SELECT sum(x) FROM d.autogen.air WHERE room = 'a' OR room = 'b'", "[[0,8.5]]");
+    expect("SELECT x FROM d..air WHERE s =~ /o/ AND s !~ /n/", "[[2000,2.5]]");
+}
+
+/* Broken if the days of a subquery begin at midnight in UTC, although its parent names a zone. */
+static void
+a_subquery_inherits_the_zone(void **state)
+{
+    (void)state;
+    expect("SELECT sum FROM (SELECT sum(x) FROM a GROUP BY time(1d)) tz('+05:30')",
+           "[[-19800000,12]]");
+}
+
+/* Broken if a meter at rest leaves a gap in its chart. */
+static void
+a_change_of_zero_is_not_negative(void **state)
+{
+    (void)state;
+    expect("SELECT non_negative_difference(n), non_negative_derivative(n) FROM d..air",
+           "[[2000,11,11],[4000,0,0]]");
+}
+
+/* Broken if the time of an extreme depends on the order in which the series are read. */
+static void
+the_earliest_of_equal_extremes_wins(void **state)
+{
+    (void)state;
+    expect("SELECT max(n) FROM (SELECT n FROM d..air GROUP BY room)", "[[2000,8]]");
+    expect("SELECT min(n) FROM (SELECT n FROM d..air WHERE n > 0 GROUP BY room)", "[[2000,8]]");
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(single_readings), cmocka_unit_test(aggregates),
-        cmocka_unit_test(lists),           cmocka_unit_test(refusals),
-        cmocka_unit_test(limits),          cmocka_unit_test(written_series),
+        cmocka_unit_test(single_readings),
+        cmocka_unit_test(aggregates),
+        cmocka_unit_test(lists),
+        cmocka_unit_test(refusals),
+        cmocka_unit_test(limits),
+        cmocka_unit_test(written_series),
         cmocka_unit_test(subqueries),
+        cmocka_unit_test(each_comparison_counts),
+        cmocka_unit_test(a_subquery_inherits_the_zone),
+        cmocka_unit_test(a_change_of_zero_is_not_negative),
+        cmocka_unit_test(the_earliest_of_equal_extremes_wins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -385,6 +385,23 @@ figures_follow_what_is_left(void **state)
     site_close(&f);
 }
 
+/* Broken if an outage counts for the average when it begins before, between or after the numbers
+ * of an hour. */
+static void
+a_text_ends_a_value_anywhere_in_its_hour(void **state)
+{
+    static const double  values[] = {5, 5, 5, NAN, 5, 5, 5, NAN, 5, 5, 5, NAN, 5};
+    static struct device d;
+    struct site          f;
+    (void)state;
+    for (; d.count < (int)(sizeof values / sizeof *values); d.count++)
+        d.at[d.count] =
+            (struct report){FIRST_MS + (10 + 20 * d.count) * MINUTE_MS, values[d.count], 0};
+    site_open(&f, 400);
+    check_sources(&f, &d, 1);
+    site_close(&f);
+}
+
 int
 main(void)
 {
@@ -393,6 +410,7 @@ main(void)
         cmocka_unit_test(busy_meters_count_what_was_used),
         cmocka_unit_test(a_stale_value_ends),
         cmocka_unit_test(figures_follow_what_is_left),
+        cmocka_unit_test(a_text_ends_a_value_anywhere_in_its_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -396,6 +396,19 @@ def test_back_to_an_older_release(cluster):
     assert [body_of(m) for m in broker.read_all("x")] == [b"small", b"on", b"on"]
 
 
+def test_a_live_message_is_an_event_without_an_id(cluster, tmp_path):
+    # Broken if an empty id makes a browser forget its cursor, so that it misses messages when it reconnects.
+    rules = tmp_path / "rules.conf"
+    rules.write_text('[topic "cam"]\nstore = no\n')
+    [broker] = cluster.make(1, args=["--config", str(rules)])
+    sse = Lines(broker, "cam", "text/event-stream")
+    sse.until(b"data: {}")
+    body = picture(2 * MiB)
+    assert broker.http("POST", "/topics/cam", body).status == 200
+    name, _, value = sse.until((b"id:", b"data:")).partition(b":")
+    assert name == b"data" and body_of(json.loads(value)) == body
+
+
 @pytest.mark.long
 def test_live_topics(cluster, tmp_path):
     # Broken if what is not stored has another limit, or reaches the other brokers' clients cut.

@@ -17,6 +17,7 @@ import pytest
 from support import cluster as harness
 from support.cluster import JsonSocket, is_listening, wait_for
 from support.mqtt import V311, V5, Client, properties
+from support.raw import Raw
 from support.speed import assert_no_wait, seconds_of
 from support.users import SECRET, add, basic, change, digest
 
@@ -405,6 +406,15 @@ def test_json_says_what_may_not_be_read(broker):
     said = conn.read()
     assert said["type"] == "error" and said["ref"] == 2 and "the right \"subscribe\"" in said["error"]
     conn.close()
+
+
+def test_a_refused_login_spoils_no_later_request(broker):
+    # Broken if a refusal that has waited behind a publish is repeated for the next user of a proxy's connection.
+    logins = [basic("all", SECRET["all"]), basic("mistyped", "x"), basic("all", SECRET["all"])]
+    head = "POST /topics/a/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\nAuthorization: {Authorization}\r\n\r\n"
+    with Raw(broker) as raw:
+        raw.send("".join(head.format(**login) for login in logins).encode())
+        assert [raw.answer()[0] for _ in logins] == [201, 401, 201]
 
 
 @pytest.mark.long

@@ -1,6 +1,7 @@
 """Clients on slow links are served, however long it takes; those that only hold a connection are not."""
 
 import json
+import select
 import socket
 import threading
 import time
@@ -73,6 +74,17 @@ def send_slowly_over_mqtt(broker):
             w.send(data[at:at + PAGE // 24])
             time.sleep(0.25)
         return w.read()
+
+
+@pytest.mark.long
+def test_each_slow_request_earns_its_own_time(broker):
+    # Broken if the extra time that one request has earned is deducted from the next one on its connection.
+    with Raw(broker) as raw:
+        for _ in range(2):
+            raw.send(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nX: " + b"y" * 7000)  # may take 10 s + 14 s
+            assert not select.select([raw], [], [], 12)[0], raw.answer()
+            raw.send(b"\r\n\r\n")
+            assert raw.answer()[0] == 200
 
 
 @pytest.mark.long
