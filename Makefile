@@ -239,7 +239,7 @@ mutants:
 	sim/mutants/run
 
 mqtt-mutants:
-	tests/mqtt/mutants
+	tests/mutants/run mqtt
 .PHONY: mqtt-mutants
 
 # Rewrites the golden stories; read the difference before you commit it.

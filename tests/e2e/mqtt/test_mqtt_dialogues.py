@@ -153,6 +153,6 @@ def test_each_statement_has_its_test():
 
 def test_each_mutant_still_fits_its_file():
     # Broken if a change of the product has left a row behind, which only the long run of the mutants would notice.
-    for statement, path, original, *_ in read_table(os.path.join(MQTT, "mutants.tsv")):
+    for statement, path, original, *_ in read_table(os.path.join(harness.ROOT, "tests/mutants/mqtt.tsv")):
         with open(os.path.join(harness.ROOT, path)) as f:
-            assert f.read().count(original) == 1, f"update the row {statement} of tests/mqtt/mutants.tsv"
+            assert f.read().count(original) == 1, f"update the row {statement} of tests/mutants/mqtt.tsv"
