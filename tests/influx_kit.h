@@ -27,6 +27,8 @@ influx_kit_read(struct influx_query *q, const struct range *range)
         {"$influx/d/autogen/air/room=a", 4000, "{\"x\":4.5,\"n\":8,\"ok\":true}"},
         {"$influx/d/autogen/air/room=b", 2000, "{\"x\":2.5,\"n\":8,\"s\":\"off\"}"},
         {"$influx/d/year/air", 3000, "{\"n\":9223372036854775807}"},
+        {"$influx/d/autogen/door/room=a", 1000, "{\"n\":1}"},
+        {"$influx/d/autogen/door/room=b", 2000, "{\"n\":2}"},
     };
     const size_t count = sizeof log / sizeof *log;
     for (size_t n = 0; n < count; n++) {

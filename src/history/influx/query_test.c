@@ -203,7 +203,7 @@ static void
 each_comparison_counts(void **state)
 {
     (void)state;
-    expect("SELECT sum(x) FROM d.autogen.air WHERE room = 'a' OR room = 'b'", "[[0,8.5]]");
+    expect("SELECT sum(n) FROM d.autogen.door WHERE room = 'a' OR room = 'b'", "[[0,3]]");
     expect("SELECT x FROM d..air WHERE s =~ /o/ AND s !~ /n/", "[[2000,2.5]]");
 }
 
