@@ -201,6 +201,13 @@ ageing_advance(struct statistics *st)
         keeper_widen_hole(st, SPAN_ALL);
 }
 
+bool
+ageing_is_overdue(const struct statistics *st, const struct sample *s)
+{
+    return time_max(s->ms, s->message_ms) <
+           time_floor(st->state.aged_ms - st->state.readings_ms, DAY_MS);
+}
+
 /* ---- the work ---- */
 
 static bool

@@ -279,6 +279,27 @@ a_complete_peer_corrects_readings_that_are_overdue(void **state)
     site_close(&restored);
 }
 
+/* Broken if a broker from an old backup brought a replaced point back into the rows of its peer. */
+static void
+overdue_readings_of_a_peer_replace_no_bare_row(void **state)
+{
+    (void)state;
+    struct site f[2], *restored = &f[1];
+    site_open(f, 30);
+    site_open(restored, 30);
+    count_point(restored, 1, START_MS - DAY_MS, START_MS, 3);
+    count_point(restored, 2, START_MS - DAY_MS + HOUR_MS, START_MS, 100);
+    count_point(f, 3, START_MS - DAY_MS, START_MS, 7);
+    site_wait(f, 42 * DAY_MS);
+    site_commit(restored);
+    restored->now.wall.ms += 42 * DAY_MS;
+    site_restart(restored);
+    site_fetch(f, f, 2, carry_faithfully, NULL);
+    assert_int_equal(site_query(f, HOURS_SUM), 107);
+    site_close(f);
+    site_close(restored);
+}
+
 /* Broken if a deleted point stayed in the row of the current hour, which a peer had sent because
  * its clock was ahead. */
 static void
@@ -329,6 +350,7 @@ main(void)
         cmocka_unit_test(a_preview_names_what_a_deletion_would_remove),
         cmocka_unit_test(a_complete_peer_corrects_a_bare_row_with_the_same_count),
         cmocka_unit_test(a_complete_peer_corrects_readings_that_are_overdue),
+        cmocka_unit_test(overdue_readings_of_a_peer_replace_no_bare_row),
         cmocka_unit_test(a_deleted_point_leaves_the_row_of_an_open_hour),
         cmocka_unit_test(a_point_from_an_unset_clock_ages_from_its_arrival),
     };

@@ -4,7 +4,7 @@
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
-#include "history/store/keeper.h"
+#include "history/store/row_walk.h"
 
 enum {
     RANGES_SENT_MAX    = 4096,     /* of one set in one frame */
@@ -387,6 +387,33 @@ take_offer(struct statistics *st, struct source *s, struct str page)
     return is_valid;
 }
 
+/* A peer from an old backup has readings that have aged out here, but may lack the points that have
+ * replaced them.  So an overdue reading must not replace a bare row.  If the peer's row is really
+ * the better one, it arrives as a row (pages.h). */
+static void
+drop_overdue_in_bare_rows(struct statistics *st, struct kept_topic *t, struct samples *list)
+{
+    struct span times = SPAN_NONE;
+    for (const struct sample *s = list->at; t && s < list->at + list->count; s++)
+        if (span_has(SPAN_ALL, s->ms) && ageing_is_overdue(st, s))
+            times = span_hull(times, span_around(s->ms, 1));
+    if (!t || span_is_empty(times))
+        return;
+    if (t->waiting)
+        buffer_settle_topic(st, t);
+    for (struct kept_series *series = t->messages.next; series; series = series->next) {
+        struct row_walk walk = {series, .times = times};
+        size_t          kept = 0;
+        rows_flush_series(st, series);
+        for (size_t i = 0; i < list->count; i++) {
+            const struct walked_row row = row_walk_get(st, &walk, list->at[i].ms);
+            if (!walked_row_is_bare(&row) || !ageing_is_overdue(st, &list->at[i]))
+                list->at[kept++] = list->at[i];
+        }
+        list->count = kept;
+    }
+}
+
 static void
 take_block(struct statistics *st, struct str topic, struct samples *list, struct str block)
 {
@@ -395,6 +422,7 @@ take_block(struct statistics *st, struct str topic, struct samples *list, struct
     for (size_t i = 0; i < count; i++)
         if (ids_meet(&st->hole, id_range_of(list->at[i].id)))
             list->at[list->count++] = list->at[i];
+    drop_overdue_in_bare_rows(st, catalog_topic(st, topic), list);
     count_block(st, topic, list, list->count == count ? block : STR(""));
 }
 

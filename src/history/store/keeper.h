@@ -633,6 +633,8 @@ void exchange_free(struct statistics *st);
 
 /* Moves the times from which rows are kept. */
 void ageing_advance(struct statistics *st);
+/* Returns true if the sample has aged out by the wall clock, even if that is still in doubt. */
+bool ageing_is_overdue(const struct statistics *st, const struct sample *s);
 /* Closes an hour, or removes some old rows.  Returns false if there was nothing to do. */
 bool ageing_work(struct statistics *st);
 /* Removes some blocks if the file is too large.  Returns false if it is not, or has no blocks. */

@@ -256,9 +256,7 @@ static bool
 is_overdue(struct statistics *st, struct kept_topic *t, struct sample *s, void *times)
 {
     (void)t;
-    return span_has(*(const struct span *)times, s->ms) &&
-           time_max(s->ms, s->message_ms) <
-               time_floor(st->state.aged_ms - st->state.readings_ms, DAY_MS);
+    return span_has(*(const struct span *)times, s->ms) && ageing_is_overdue(st, s);
 }
 
 /* The broker's own readings win against a peer's row with the same count.  But those of an old
