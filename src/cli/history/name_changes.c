@@ -33,6 +33,7 @@ struct name_trail {
     uint64_t           line;  /* of the first change, or else of the first row */
     struct named_rows *names, *current;
     uint64_t           change_count, tie_count; /* the latter: changes within one time */
+    uint64_t           quick_count;             /* changes within SHIFT_MS */
     uint64_t           return_count, steady_count;
     double             across, within; /* at returns: the steps from the last row, and the name's */
     bool               has_new_name;
@@ -78,6 +79,7 @@ note_change(struct name_trail *t, const struct named_rows *own, int64_t ms, doub
 {
     t->change_count++;
     t->tie_count += ms == t->current->last_ms;
+    t->quick_count += llabs(ms - t->current->last_ms) < SHIFT_MS;
     if (span_is_empty(own->times))
         return;
     t->return_count++;
@@ -162,9 +164,9 @@ times_show_several_things(const struct name_trail *t)
             if (span_meets(a->times, b->times))
                 return true;
     }
-    if (t->return_count ==
-        0) /* a meter's last reading may have the time of its successor's first */
-        return brief_count > 1;
+    /* A meter's last reading may have the time of its successor's first. */
+    if (t->return_count == 0)
+        return brief_count > 1 && t->quick_count > 0;
     return t->tie_count > 0 || 2 * t->steady_count > t->return_count;
 }
 

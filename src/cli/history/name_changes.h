@@ -5,7 +5,7 @@
  * is refused if the readings show things that report side by side:
  *
  *     - the names share times, or each has a block of rows in which the time starts over
- *     - the names come back at their own steady pace, or each has only one row
+ *     - the names come back at their own steady pace, or each has only one row, within hours
  *     - at least half of the fields are much smoother within a name than from one name to the next
  *
  * If the name differs from that of an earlier import (labels.h), the file must not overlap the

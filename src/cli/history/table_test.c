@@ -494,6 +494,7 @@ doubts_are_warnings(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         expect(make_table(cases[i][0], 60, 1, cases[i][1]), cases[i][2]);
+    expect(make_table("invoice,p", 86400, 1, "R-1,1.5 R-2,2.5 R-3,1.7"), "?--name-column 2");
     expect(make_table("shift,p", 43200, 1, "a,1 b,2 a,3 b,4"), "?--name-column 2");
     expect("time,p\n" AT_10 ",1.5\n" AT_11 ",2 kW\n", "?t#p 10:00 1.5;t#p 11:00 2;");
     expect("created_at,updated_at,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n",
