@@ -58,9 +58,10 @@ struct history_input {
     struct str          topic;                                  /* of --topic; may be empty */
     struct str          database, default_policy, dropped_tags; /* likewise, for line protocol */
     int64_t             now_ms;
-    struct map          paths;        /* see history_note_series() */
-    bool                is_offline;   /* a dry run that gets no list of series */
-    uint64_t            listed_count; /* of the broker's series */
+    struct map          paths;          /* see history_note_series() */
+    bool                is_offline;     /* a dry run that gets no list of series */
+    uint64_t            listed_count;   /* of the broker's series */
+    uint64_t            lost_row_count; /* the bare hours of a series that the file would replace */
     struct labels       labels;
     struct buf          name_cells; /* of struct name_cell */
     struct name_changes name_changes;

@@ -404,7 +404,7 @@ static void
 offer_undo(const struct options *o, const struct sender *s)
 {
     if (s->has_replaced_rows) {
-        cli_sayf(o, "the import cannot be undone, because it has replaced rows whose individual "
+        cli_sayf(o, "the import cannot be undone, because it replaces rows whose individual "
                     "readings were gone\n");
         return;
     }
@@ -435,6 +435,8 @@ import_input(struct history_input *in, const struct options *o, struct hearsay *
         cli_sayf(o, "cannot write to %s: set TMPDIR to a folder with more room\n", spool_folder());
     else if (is_read && stop_signal() == 0)
         code = s.status == HEARSAY_OK ? report(in, o, &s) : cli_fail(NAME, h, s.status);
+    /* An older broker does not report such rows, and a failed request may have been carried out. */
+    s.has_replaced_rows |= in->lost_row_count > 0 && (!s.is_recorded || s.status != HEARSAY_OK);
     if (s.is_recorded)
         buf_sayf(&s.ids, "%s,", s.import);
     if (s.ids.n > 0 && (in->spool.has_failed || stop_signal() > 0 || s.status != HEARSAY_OK))

@@ -50,8 +50,7 @@ struct comparison {
     struct span              own_bare;          /* broker.bare also has the hours of aliases */
 
     uint64_t         overlap_count, bare_count, replaced_count;
-    uint64_t         lost_row_count; /* the bare hours of a series that the file would replace */
-    bool             is_partial;     /* more readings may overlap */
+    bool             is_partial; /* more readings may overlap */
     struct candidate example;
 };
 
@@ -216,7 +215,7 @@ mark_bare_hour(struct comparison *c, const struct slice *s, size_t first, int64_
         one->is_in_bare_hour = is_own;
         one->overlaps        = true;
     }
-    c->lost_row_count += is_own && added_count >= bare_count;
+    c->in->lost_row_count += !c->fills_gaps && is_own && added_count >= bare_count;
 }
 
 /* Compares the rows of some hours with the readings that the broker has sent. */
@@ -428,9 +427,9 @@ static void
 report_bare_hours(const struct comparison *c)
 {
     struct buf outcome = {0};
-    if (c->lost_row_count > 0)
+    if (c->in->lost_row_count > 0)
         buf_sayf(&outcome, "The import replaces the sums of %llu hour%s, and this cannot be undone",
-                 (unsigned long long)c->lost_row_count, history_plural(c->lost_row_count));
+                 (unsigned long long)c->in->lost_row_count, history_plural(c->in->lost_row_count));
     else
         buf_sayf(&outcome, "The file has too few readings to replace those sums");
     history_warn(

@@ -84,8 +84,8 @@ explain_failure(struct conn *c, const struct delete_result *result)
     if (result->err == ERR_INVALID)
         return (struct http_problem){
             409, "no_undo",
-            "the import has replaced rows whose individual readings were gone, so an undo cannot "
-            "bring them back, and nothing was deleted: import the right readings, or remove the "
+            "the import may have replaced rows whose individual readings were gone. An undo cannot "
+            "bring them back, so nothing was deleted: import the right readings, or remove the "
             "times with 'hearsay delete --readings'"};
     if (result->err == ERR_MORE)
         return (struct http_problem){

@@ -49,8 +49,42 @@ has_id(const struct points_import *i)
     return i->result.import.seq > 0;
 }
 
+static bool
+has_replaced_rows(struct statistics *st, const struct mark *ids, uint32_t count,
+                  struct str footprint)
+{
+    const struct deletion undo  = {.marks = ids, .mark_count = count, .footprint = footprint};
+    struct undo_check     check = {0};
+    if (footprint_name_bare_rows(footprint) && statistics_check_undo(st, &undo, &check) != ERR_OK)
+        check.has_replaced = false; /* the undo checks it again */
+    buf_fini(&check.found);
+    return check.has_replaced;
+}
+
+/* A repeat of an interrupted import finds whole rows where its first run has replaced bare ones. */
+static void
+check_earlier_pages(struct points_import *i, struct statistics *st, const struct record_set *all)
+{
+    struct mark *ids       = mem_new((all->rows + 1) * sizeof *ids), import;
+    struct buf   footprint = {0};
+    uint32_t     count     = 0;
+    for (const struct record *r = all->row; r < all->row + all->rows; r++) {
+        if (!import_records_read_page(r, &import, &ids[count]) ||
+            import.stream != i->result.import.stream)
+            continue;
+        count++;
+        if (footprint_name_bare_rows(r->body))
+            CHECK(buf_add(&footprint, r->body) == ERR_OK);
+    }
+    i->result.has_replaced =
+        footprint.n > 0 &&
+        has_replaced_rows(st, ids, deletion_sort_marks(ids, count, false), buf_str(&footprint));
+    buf_fini(&footprint);
+    mem_free(ids);
+}
+
 static enum err
-begin_import(struct points_import *i)
+begin_import(struct points_import *i, struct statistics *st)
 {
     const struct located_list wanted = {.below = STR(IMPORT_RECORDS)};
     struct page              *page;
@@ -59,6 +93,7 @@ begin_import(struct points_import *i)
         return ERR_IO;
     i->result.import =
         import_records_choose_id(page->records, i->job.settings.deletions, i->result.import);
+    check_earlier_pages(i, st, page->records);
     import_records_choose_forgotten(page->records, IMPORT_RECORDS_BYTES_MAX, &i->forgotten);
     page_drop(page);
     return ERR_OK;
@@ -97,7 +132,7 @@ name_if_over_bare_rows(struct points_import *i, struct statistics *st)
         return ERR_OK;
     i->result.import = (struct mark){hash64(buf_str(&i->bytes)) | 1, 1};
     i->is_last       = true;
-    return begin_import(i);
+    return begin_import(i, st);
 }
 
 static void
@@ -106,22 +141,11 @@ run_check(struct statistics_job *job, struct statistics *st)
     struct points_import *i = (struct points_import *)job;
     enum err              e = points_check_page(buf_str(&i->bytes), &i->page) ? ERR_OK : ERR_PROTO;
     if (e == ERR_OK && has_id(i))
-        e = i->page.count == 0 && !i->is_last ? begin_import(i) : find_footprint(i, st);
+        e = i->page.count == 0 && !i->is_last ? begin_import(i, st) : find_footprint(i, st);
     else if (e == ERR_OK)
         e = name_if_over_bare_rows(i, st);
     i->result.err = e;
     i->phase      = i->page.count > 0 || has_id(i) ? PUBLISHING : COMMITTED;
-}
-
-static bool
-has_replaced_rows(struct statistics *st, struct mark id, struct str footprint)
-{
-    const struct deletion undo  = {.marks = &id, .mark_count = 1, .footprint = footprint};
-    struct undo_check     check = {0};
-    if (footprint_name_bare_rows(footprint) && statistics_check_undo(st, &undo, &check) != ERR_OK)
-        check.has_replaced = false; /* the undo checks it again */
-    buf_fini(&check.found);
-    return check.has_replaced;
 }
 
 static void
@@ -144,7 +168,7 @@ run_commit(struct statistics_job *job, struct statistics *st)
         i->result.excluded_count += r.excluded_count;
         i->result.kept_from_ms = r.kept_from_ms;
         i->result.bare_count += r.bare_count;
-        i->result.has_replaced |= has_replaced_rows(st, r.id, buf_str(&i->footprint[k]));
+        i->result.has_replaced |= has_replaced_rows(st, &r.id, 1, buf_str(&i->footprint[k]));
         (void)mark_text(r.id, id);
         buf_sayf(&i->ids, "%s\"%s\"", k > 0 ? "," : "", id);
     }

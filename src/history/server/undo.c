@@ -178,7 +178,7 @@ add_answer(struct answers *v, const struct inquired_broker *b)
 static enum err
 judge_answers(const struct undo *u, const struct answers *v)
 {
-    if (u->asked.footprint.n == 0)
+    if (u->asked.footprint.n == 0 && !v->has_replaced)
         return ERR_OK;
     if (server_find_older_member(u->job->server, deletion_first_release(DELETE_UNDO)))
         return ERR_STALE;
@@ -212,7 +212,7 @@ on_answers(struct conn *c, const struct inquiry *q, const struct inquired_broker
     if (asks_again && u->round == ROUND_FINDING)
         CHECK(buf_add(&u->asked.footprint, buf_str(&v.found)) == ERR_OK);
     buf_fini(&v.found);
-    if (asks_again) {
+    if (asks_again && !v.has_replaced) {
         u->round++;
         ask_brokers(u);
         return;

@@ -361,6 +361,36 @@ find_footprint_of_ids(struct statistics *st, const struct deletion *undo, struct
     mem_free(unlogged);
 }
 
+/* An import without records does not say which rows were bare before it.  A row that it has
+ * replaced is whole now, but may have left one of three traces:
+ *
+ *     - points never change the row that counts the topic's messages, which is then still bare
+ *     - an import of version 0.3.0 has brought rows for these times, and no peer has fetched them
+ *     - a bare row of an earlier import lies next to the replaced ones */
+static bool
+may_have_replaced_rows(struct statistics *st, const struct item *item)
+{
+    const struct span unsent = {st->state.unsent_from_ms, st->state.unsent_until_ms};
+    const struct span hull   = find_hull(&item->runs),
+                      around = {hull.from - HOUR_MS, hull.until + HOUR_MS};
+    struct row_walk field    = {item->series, .times = around},
+                    messages = {&item->topic->messages, .times = around};
+    bool has_whole_rows = false, has_trace = false;
+    RUNS_EACH (run, &item->runs)
+        for (int64_t ms = run->from - HOUR_MS; ms < run->until + HOUR_MS;) {
+            const struct walked_row row     = row_walk_get(st, &field, ms),
+                                    counted = row_walk_get(st, &messages, ms);
+            if (walked_row_is_bare(&row)) {
+                has_trace |= counted.count == 0;
+            } else if (row.count > 0 && span_meets(row.times, *run)) {
+                has_whole_rows = true;
+                has_trace |= walked_row_is_bare(&counted) || span_meets(unsent, row.times);
+            }
+            ms = time_min(row.times.until, counted.times.until);
+        }
+    return has_whole_rows && has_trace;
+}
+
 enum err
 statistics_check_undo(struct statistics *st, const struct deletion *undo, struct undo_check *check)
 {
@@ -371,6 +401,8 @@ statistics_check_undo(struct statistics *st, const struct deletion *undo, struct
     rows_flush(st);
     if (undo->footprint.n == 0)
         find_footprint_of_ids(st, undo, check);
+    for (struct item item = {.rest = buf_str(&check->found)}; take_item(st, &item);)
+        check->has_replaced |= item.series && may_have_replaced_rows(st, &item);
     for (struct item item = {.rest = undo->footprint}; take_item(st, &item);) {
         const struct tally tally = tally_rows(st, undo, &item, false);
         check->has_replaced |= item.kind == ITEM_TOO_LONG;

@@ -44,7 +44,9 @@ count_readings(struct statistics *st, struct row_walk *w, struct span times)
     while (scan_next(st, w->series->topic, &scan))
         for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
              s++) {
-            if (s->count == 0 || !reading_is_number(s->reading))
+            if (w->series == &w->series->topic->messages
+                    ? s->is_point
+                    : s->count == 0 || !reading_is_number(s->reading))
                 continue;
             struct walked_row *row     = find_loaded_row(w, s->ms);
             bool               is_left = !w->deletion || !deletion_has_id(w->deletion, s->id);

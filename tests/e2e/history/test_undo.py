@@ -132,17 +132,33 @@ def lose_answer_to_page(listener, broker):
                 (server if ready is client else client).sendall(data)
 
 
-@pytest.mark.parametrize("is_repeated", [False, True])
-def test_an_undo_finds_the_page_whose_answer_was_lost(cluster, is_repeated):
-    # Broken if the undo names only the pages that were answered, or only those of the second run.
-    [broker] = cluster.make(1, args=KEEP)
-    text = table(range(OLD, OLD + DAY, 600), 9000)
+def import_until_answer_is_lost(broker, text):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         relay = threading.Thread(target=lose_answer_to_page, args=(listener, broker), daemon=True)
         relay.start()
         port = str(listener.getsockname()[1])
         done = hearsay("import", "--host", "127.0.0.1", "--port", port, "--history", "--topic", "meter", stdin=text)
         relay.join(10)
+    return done
+
+
+@pytest.mark.ci
+def test_an_interrupted_import_that_replaced_bare_rows_prints_no_undo(cluster, tmp_path):
+    # Broken if the run that lost the broker's answer, or its repeat, prints an undo that the broker refuses.
+    [broker] = cluster.make(1, args=KEEP)
+    import_table(broker, [OLD], 200)
+    drop_readings(broker, tmp_path)
+    runs = [import_until_answer_is_lost(broker, table([OLD + 30], 9000)).stderr for _ in range(2)]
+    for said in [*runs, import_table(broker, [OLD + 30], 9000)]:
+        assert "the import cannot be undone" in said and "to undo it" not in said
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_an_undo_finds_the_page_whose_answer_was_lost(cluster, is_repeated):
+    # Broken if the undo names only the pages that were answered, or only those of the second run.
+    [broker] = cluster.make(1, args=KEEP)
+    text = table(range(OLD, OLD + DAY, 600), 9000)
+    done = import_until_answer_is_lost(broker, text)
     assert done.returncode != 0 and "incomplete" in done.stderr and highest(broker) == 9000
     broker.kill()
     broker.start()
@@ -184,6 +200,31 @@ def test_the_ids_that_the_last_release_printed_get_the_same_guard(cluster, tmp_p
         assert broker.http("DELETE", "/topics/meter?messages-only=1").status == 200
         wait_for(lambda: not page_ids(broker), 30, "the erasure")
     assert refusal(broker, undo_id(over)) == "no_undo"
+    undo(broker, beside)
+    assert rows(broker) == before
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("source", ["messages", "rows", "points"])
+def test_an_import_that_the_last_release_stored_over_bare_rows_is_not_undone(cluster, tmp_path, source):
+    # Broken if the undo empties the hours that the import has replaced, or if an ordinary undo is refused.
+    [broker] = cluster.make(1, args=ON, program=build(RELEASE_0_3 if source == "rows" else RELEASE_0_4))
+    if source == "messages":
+        publish(broker, [("meter", {"power": 200}, RECENT)])
+    else:
+        import_table(broker, [RECENT] if source == "rows" else [RECENT, RECENT + HOUR], 200)
+    if source == "rows":
+        upgrade(broker, build(RELEASE_0_4))
+    else:
+        drop_readings(broker, tmp_path)
+    said = import_table(broker, [RECENT], 9000)
+    assert "the import cannot be undone" in said and "to undo it" not in said
+    over = page_ids(broker)[-1]
+    publish(broker, [("meter", {"power": 200}, RECENT + DAY)])
+    before = rows(broker)
+    beside = import_table(broker, [RECENT - DAY, RECENT + DAY], 9000)
+    upgrade(broker)
+    assert refusal(broker, over) == "no_undo"
     undo(broker, beside)
     assert rows(broker) == before
 
