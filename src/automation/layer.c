@@ -2,6 +2,7 @@
 #include "front/layer.h"
 #include "automation/alarms/automation.h"
 #include "automation/alarms/flaws.h"
+#include "automation/alarms/mutes.h"
 #include "automation/alarms/task.h"
 #include "automation/health/heartbeat.h"
 #include "automation/health/troubles.h"
@@ -18,6 +19,13 @@ check_options(const struct server *s, struct buf *problem)
     if (e == ERR_OK)
         automation_warn_of_flaws(s->config);
     return e;
+}
+
+static void
+on_tick(struct server *s)
+{
+    mutes_tick(s);
+    troubles_tick(s);
 }
 
 static void
@@ -41,7 +49,8 @@ const struct layer automation_layer = {
     .check_options         = check_options,
     .start                 = automation_open,
     .turn                  = hooks_turn,
-    .tick                  = troubles_tick,
+    .tick                  = on_tick,
+    .on_batch_stored       = hooks_on_batch,
     .session_ref           = TASK_SESSION_REF,
     .on_session_ready      = automation_on_session_ready,
     .stop                  = stop_requests,

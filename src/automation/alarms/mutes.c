@@ -15,18 +15,28 @@
 
 /* A mute that begins further in the future comes from a wrong clock, and might last for years. */
 enum { AHEAD_MS_MAX = 3600000 };
+/* To a clock that was never set, all mutes of the past would seem new. */
+#define SET_CLOCK_MS INT64_C(1000000000000)
+
+struct timed_mute {
+    int64_t     from_ms;
+    struct mono seen_at;
+};
 
 struct mute_reader {
-    struct str  rest;
-    int64_t     now_ms;
-    struct mute mute;
+    const struct server *server;
+    struct str           lines, rest;
+    int64_t              now_ms;
+    struct mute          mute;
+    struct timed_mute    timed; /* its `from_ms` is 0 unless `mute` is timed */
 };
 
 static struct mute_reader
 open_record(const struct server *s, struct str body)
 {
-    struct mute_reader r = {.rest = body, .now_ms = server_wall(s).ms};
+    struct mute_reader r = {s, .rest = body, .now_ms = server_wall(s).ms};
     text_next_line(&r.rest, &r.mute.alarm);
+    r.lines = r.rest;
     return r;
 }
 
@@ -36,13 +46,41 @@ find_record(const struct server *s, struct str alarm)
     return sections_get(s, SECTION_MUTE, hash64(alarm));
 }
 
+static struct timed_mute
+find_timing(const struct mute_reader *r, int64_t from_ms)
+{
+    const struct buf        *all   = &r->server->sections->timed_mutes;
+    const struct timed_mute *timed = (const void *)all->p;
+    for (size_t i = 0; i < all->n / sizeof *timed; i++)
+        if (timed[i].from_ms == from_ms)
+            return timed[i];
+    return (struct timed_mute){from_ms > r->now_ms + AHEAD_MS_MAX ? from_ms : 0,
+                               server_now(r->server)};
+}
+
+/* A mute that an unmute has cut short has no time left, however late this broker hears of it. */
+static int64_t
+find_time_left_ms(const struct mute_reader *r, struct mute_line line)
+{
+    struct mute_line later;
+    for (struct str rest = r->lines; mute_list_next(&rest, &later);)
+        if (later.from_ms == line.until_ms && mute_list_covers(later.filter, line.filter))
+            return 0;
+    return line.until_ms - line.from_ms -
+           (int64_t)mono_since(server_now(r->server), r->timed.seen_at);
+}
+
 static bool
 next_mute(struct mute_reader *r)
 {
     for (struct mute_line line; mute_list_next(&r->rest, &line);) {
         r->mute.filter   = line.filter;
         r->mute.until.ms = line.until_ms;
-        if (line.from_ms <= r->now_ms + AHEAD_MS_MAX)
+        r->timed =
+            line.until_ms > r->now_ms ? find_timing(r, line.from_ms) : (struct timed_mute){0};
+        if (r->timed.from_ms != 0)
+            r->mute.until.ms = r->now_ms + find_time_left_ms(r, line);
+        if (r->timed.from_ms == 0 || r->now_ms >= SET_CLOCK_MS)
             return true;
     }
     return false;
@@ -142,6 +180,35 @@ server_unmute(struct server *s, struct str alarm, struct str filter)
             return ERR_INVALID;
     save_change(s, (struct mute){alarm, filter, {0}});
     return ERR_OK;
+}
+
+void
+mutes_tick(struct server *s)
+{
+    struct buf timed = {0};
+    if (!s->automation)
+        return;
+    LIST_EACH(node, &s->sections->records[SECTION_MUTE])
+    {
+        const struct section_record *record = LIST_OF(node, struct section_record, link);
+        struct buf                   ended = {0}, body = {0};
+        for (struct mute_reader r = open_record(s, buf_str(&record->body)); next_mute(&r);) {
+            if (r.timed.from_ms == 0)
+                continue;
+            CHECK(buf_add(&timed, (struct str){(const uint8_t *)&r.timed, sizeof r.timed}) ==
+                  ERR_OK);
+            if (!is_in_force(&r) && ended.n == 0)
+                buf_sayf(&ended, "%.*s\n%lld %lld %.*s\n", STR_ARG(r.mute.alarm),
+                         (long long)r.timed.from_ms, (long long)r.now_ms, STR_ARG(r.mute.filter));
+        }
+        if (ended.n > 0 && sections_are_loaded(s) &&
+            mutes_merge(s, buf_str(&record->body), buf_str(&ended), &body))
+            sections_put(s, SECTION_MUTE, record->id, buf_str(&body), true);
+        buf_fini(&ended);
+        buf_fini(&body);
+    }
+    buf_fini(&s->sections->timed_mutes);
+    s->sections->timed_mutes = timed;
 }
 
 bool

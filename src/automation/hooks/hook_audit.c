@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "core/log/batch.h"
 #include "core/topics/alarm_topic.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
@@ -14,10 +15,12 @@
 #include "front/deletions.h"
 #include "front/past.h"
 #include "front/take.h"
+#include "history/decode/influx_topic.h"
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch.h"
 #include "automation/hooks/hook_cache.h"
+#include "automation/hooks/hook_points.h"
 #include "automation/hooks/hook_post.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
@@ -65,6 +68,7 @@ struct hook_audit {
     struct map              by_topic;
     struct list             notes, wrong; /* the oldest first */
     uint64_t                record_id;    /* 0 until the record has been read */
+    struct hook_points      points;
     struct loop_timer       timer;
     struct scan            *scan;
     bool                    is_stalled;     /* as of the last turn */
@@ -86,8 +90,9 @@ struct hook_audit {
 
     struct http_client *client;
     struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
-    uint64_t            salt, retry_ms;
-    struct mono         retry_at;
+    struct mark sending_point;   /* unless this is zero, `sending.topic` is a point's subject */
+    uint64_t    salt, retry_ms;
+    struct mono retry_at;
 };
 
 #define NOTE_OF(node) LIST_OF(node, struct note, link)
@@ -217,8 +222,11 @@ set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
 }
 
 void
-hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark)
+hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job)
 {
+    const struct hook_state state = job->state;
+    const struct mark       mark  = job->lease.mark;
+    hook_points_on_posted(&a->points, job->subject, mark, true);
     if (state.topic == 0 || !server_broker(a->server)) /* only the embedded engine has alarms */
         return;
     const struct note *n = map_get(&a->by_topic, state.topic);
@@ -229,12 +237,19 @@ hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mar
     set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
 }
 
-void
-hook_audit_on_dead(struct hook_audit *a, struct hook_state state)
+static void
+give_up_state(struct hook_audit *a, struct hook_state state)
 {
     struct note *n = map_get(&a->by_topic, state.topic);
     if (n && n->state.lamport <= state.lamport)
         drop_note(a, n);
+}
+
+void
+hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job)
+{
+    give_up_state(a, job->state);
+    hook_points_on_posted(&a->points, job->subject, job->lease.mark, true);
 }
 
 /* A line of the record has the topic's hash, a sign, and the Lamport time.  The sign is '+' for
@@ -280,6 +295,20 @@ load_notes(struct hook_audit *a)
 
 /* ---- corrections ---- */
 
+/* A broker that no longer runs the hook must not go on repeating each new version of a point. */
+static void
+end_correction(struct hook_audit *a, struct hook_state state, bool is_accepted)
+{
+    if (a->sending_point.seq != 0)
+        hook_points_on_posted(&a->points, state.topic, a->sending_point,
+                              a->absence != ABSENCE_NONE ||
+                                  mono_since(server_now(a->server), a->changed_at) < ROUND_MS);
+    else if (is_accepted)
+        set_note(a, state, false);
+    else
+        give_up_state(a, state);
+}
+
 static void
 on_answer(void *ctx, const struct http_client_answer *answer)
 {
@@ -291,12 +320,12 @@ on_answer(void *ctx, const struct http_client_answer *answer)
         return;
     if (answer->status / 100 == 2) {
         a->retry_ms = 0;
-        set_note(a, state, false);
+        end_correction(a, state, true);
         return;
     }
     hook_post_note_failure(a->owner.failures, answer);
     if (hook_options_is_rejection(o, answer->status) || answer->status == 410)
-        hook_audit_on_dead(a, state);
+        end_correction(a, state, false);
     uint64_t own_ms   = a->retry_ms > 0 ? 2 * a->retry_ms : o->retry_ms;
     uint64_t asked_ms = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
                                                                          : HOOK_RETRY_AFTER_MS_MAX;
@@ -327,6 +356,7 @@ send_correction(struct hook_audit *a, struct note *n)
     if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
         hook_post_make_extra(&post, o, &e, is_first ? 0 : tag)) {
         a->sending       = state;
+        a->sending_point = (struct mark){0};
         post.is_outdated = are_corrections_outdated;
         list_remove(&n->wrong_link);
         list_push_back(&a->wrong, &n->wrong_link);
@@ -337,10 +367,32 @@ send_correction(struct hook_audit *a, struct note *n)
     hook_post_fini(&post);
 }
 
+static void
+send_point(struct hook_audit *a)
+{
+    const struct hook_options *o     = *a->owner.options;
+    struct entry               e     = *hook_points_next(&a->points);
+    const struct hook_state    state = {.topic = hook_points_subject(&e)};
+    struct hook_post           post  = {0};
+    a->sending_point                 = e.mark;
+    if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
+        hook_post_make_extra(&post, o, &e, a->salt + server_now(a->server).ms)) {
+        a->sending = state;
+        hook_post_send(&post, o, a->client, on_answer, a);
+    } else {
+        end_correction(a, state, false);
+    }
+    hook_post_fini(&post);
+}
+
 uint64_t
 hook_audit_backlog(const struct hook_audit *a)
 {
     uint64_t count = 0;
+    LIST_EACH(node, &a->points.due)
+    {
+        count++;
+    }
     LIST_EACH(node, &a->wrong)
     {
         count++;
@@ -351,7 +403,7 @@ hook_audit_backlog(const struct hook_audit *a)
 bool
 hook_audit_is_failing(const struct hook_audit *a)
 {
-    return a->retry_ms > 0 && !list_is_empty(&a->wrong);
+    return a->retry_ms > 0 && !(list_is_empty(&a->wrong) && list_is_empty(&a->points.due));
 }
 
 /* ---- rounds ---- */
@@ -438,6 +490,20 @@ copy_to_page(const struct entry *e)
     copy->headers      = str_copy(&text, e->headers);
     copy->body         = str_copy(&text, e->body);
     return page;
+}
+
+void
+hook_audit_on_batch(struct hook_audit *a, const struct batch *batch)
+{
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (!influx_topic_has_prefix(batch->msg[i].topic) ||
+            !posts_topic(*a->owner.options, batch->msg[i].topic))
+            continue;
+        struct entry e = batch_entry(batch, i, STR(""));
+        e.origin       = server_origin_of(a->server, e.mark);
+        if (hook_points_subject(&e) != 0)
+            hook_points_add(&a->points, copy_to_page(&e));
+    }
 }
 
 static void
@@ -534,6 +600,11 @@ begin_round(void *ctx)
         return;
     observe_members(a);
     bool is_steady = observe_log(a);
+    if (is_steady)
+        hook_points_review(&a->points,
+                           groups_find_by_id(server_groups(a->server), a->owner.worker->group));
+    if (!list_is_empty(&a->points.owed) || !list_is_empty(&a->points.due))
+        server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
     save_notes(a);
     if (list_is_empty(&a->notes) && !a->is_stalled && a->diskless_since.ms == MONO_NEVER.ms)
         return;
@@ -567,6 +638,8 @@ hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
                     str_holds(buf_str(&(*a->owner.options)->filters), STR(ALARM_TOPICS));
     if (a->is_stalled && a->timer.slot == 0)
         server_timer(a->server, &a->timer, server_now(a->server));
+    if (!list_is_empty(&a->points.owed) && a->timer.slot == 0)
+        server_timer(a->server, &a->timer, mono_after(server_now(a->server), ROUND_MS));
     if (hook_may_be_replaced(a->server)) {
         a->changed_at               = server_now(a->server);
         a->has_outdated_corrections = true;
@@ -574,6 +647,9 @@ hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
     while (!list_is_empty(&a->wrong) && may_send && !are_corrections_outdated(a) &&
            a->sending.topic == 0 && mono_reached(server_now(a->server), a->retry_at))
         send_correction(a, LIST_OF(a->wrong.next, struct note, wrong_link));
+    while (!list_is_empty(&a->points.due) && may_send && a->sending.topic == 0 &&
+           mono_reached(server_now(a->server), a->retry_at))
+        send_point(a);
 }
 
 /* ---- beginning and end ---- */
@@ -590,6 +666,7 @@ hook_audit_new(struct hook_audit_owner owner)
     a->timer             = (struct loop_timer){.fire = begin_round, .ctx = a};
     list_init(&a->notes);
     list_init(&a->wrong);
+    hook_points_init(&a->points);
     return a;
 }
 
@@ -609,5 +686,6 @@ hook_audit_free(struct hook_audit *a)
     vector_fini(&a->announced);
     vector_fini(&a->healed);
     map_fini(&a->by_topic);
+    hook_points_fini(&a->points);
     mem_free(a);
 }

@@ -21,6 +21,8 @@
  * other broker takes the hook over, these states become corrections, too.  The group posts them
  * once more when they are stored.
  *
+ * Written points get corrections, too; hook_points.h finds them.
+ *
  * A note is dropped when all brokers have been in reach for a while after its request.  The notes
  * from the time of a cut are also kept in a record, so that they survive a restart. */
 #ifndef SERVER_HOOKS_HOOK_AUDIT_H
@@ -47,9 +49,11 @@ struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
 void               hook_audit_free(struct hook_audit *a);
 
 /* The endpoint has accepted this message. */
-void hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark);
+void hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job);
 /* The hook has given this message up, so it must not come back as a correction. */
-void hook_audit_on_dead(struct hook_audit *a, struct hook_state state);
+void hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job);
+/* Looks for written points in a batch that has reached the disk. */
+void hook_audit_on_batch(struct hook_audit *a, const struct batch *batch);
 /* Says whether this broker runs the hook without a working disk.  Call it before each turn. */
 void hook_audit_set_diskless(struct hook_audit *a, bool is_diskless);
 /* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause, and

@@ -7,10 +7,10 @@
 #include "front/past.h"
 #include "io/clock.h"
 #include "io/http_client.h"
-#include "history/decode/reading.h"
 #include "automation/hooks/hook_audit.h"
 #include "automation/hooks/hook_cache.h"
 #include "automation/hooks/hook_lines.h"
+#include "automation/hooks/hook_points.h"
 #include "automation/hooks/hook_post.h"
 #include "server/server_private.h"
 
@@ -158,7 +158,7 @@ settle_job(struct hook_sender *h, struct hook_job *job, struct group_ending how)
     const char *name = h->options->section->name;
     if (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts) {
         h->dead++;
-        hook_audit_on_dead(h->audit, job->state);
+        hook_audit_on_dead(h->audit, job);
         if (may_warn(h, &h->dead_warning_at))
             tracef(TRACE_WARN, "hook %s: a message goes to $dead/%s/, because %s", name, h->group,
                    how.reason);
@@ -199,7 +199,7 @@ accept_jobs(struct hook_sender *h, const struct request *r)
 {
     h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
-        hook_audit_on_accepted(h->audit, r->job[i]->state, r->job[i]->lease.mark);
+        hook_audit_on_accepted(h->audit, r->job[i]);
         finish_job(h, r->job[i]);
     }
     if (r->count > 1)
@@ -287,9 +287,9 @@ on_lease(void *ctx, struct own_lease lease)
 static uint64_t
 find_point_subject(const struct hook_options *o, const struct entry *e)
 {
-    int64_t ns;
-    if (!o->lines)
-        return reading_find_point_time(e, &ns) ? (hash64(e->topic) + 2 * (uint64_t)ns) | 1 : 0;
+    const uint64_t subject = hook_points_subject(e);
+    if (subject != 0 || !o->lines)
+        return subject;
     size_t time_at = e->body.n;
     while (time_at > 0 && e->body.p[time_at - 1] != ' ')
         time_at--;
@@ -463,6 +463,12 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
     own_worker_ask(&h->worker, capacity > held ? capacity - held : 0);
     loop_timer_set(h->server->loop, &h->timer,
                    duty == DUTY_SEND ? mono_min(q->wake_at, h->settle_at) : MONO_NEVER);
+}
+
+void
+hook_sender_on_batch(struct hook_sender *h, const struct batch *batch)
+{
+    hook_audit_on_batch(h->audit, batch);
 }
 
 /* ---- beginning and end ---- */

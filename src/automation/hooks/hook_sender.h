@@ -12,6 +12,7 @@
 #include "front/connectors.h"
 #include "automation/hooks/hook_options.h"
 
+struct batch;
 struct hook_sender;
 
 /* `group` is borrowed until hook_sender_free(), and `options` until that or
@@ -31,6 +32,8 @@ enum hook_duty {
 };
 /* Does all that is due.  Call it in each turn of the loop, after dispatch_turn(). */
 void hook_sender_turn(struct hook_sender *h, enum hook_duty duty);
+/* Takes note of a batch that has reached the disk. */
+void hook_sender_on_batch(struct hook_sender *h, const struct batch *batch);
 
 /* Fills in the state of the endpoint, the last error, and `sent`, `dead` and `failures`.  It also
  * reports the age of its first message, which the group may have forgotten in a restart, and sets

@@ -246,6 +246,18 @@ hooks_turn(struct server *s)
     }
 }
 
+void
+hooks_on_batch(struct server *s, struct batch *batch, uint64_t lsn)
+{
+    (void)lsn;
+    if (!s->hooks || !server_has_others(s))
+        return;
+    LIST_EACH(node, &s->hooks->all)
+    {
+        hook_sender_on_batch(HOOK_OF(node)->sender, batch);
+    }
+}
+
 enum err
 server_post_sample(struct conn *c, const struct hook_sample *sample, hook_sample_done *done,
                    const char **why)

@@ -14,11 +14,14 @@
 
 #include "base/buf.h"
 
+struct batch;
 struct server;
 
 /* Call it in each turn of the loop, after dispatch_turn().  sections/reconciler.h adds, changes and
  * removes the hooks. */
 void hooks_turn(struct server *s);
+/* Implements layer.on_batch_stored. */
+void hooks_on_batch(struct server *s, struct batch *batch, uint64_t lsn);
 /* Frees all hooks.  Call it while the loop and the work groups still exist. */
 void hooks_close(struct server *s);
 

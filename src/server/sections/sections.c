@@ -442,6 +442,7 @@ sections_close(struct server *s)
     for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++)
         free_records(&s->sections->records[kind]);
     free_records(&s->sections->damaged);
+    buf_fini(&s->sections->timed_mutes);
     announcements_free(s->sections->announcements);
     mem_free(s->sections);
     s->sections = NULL;

@@ -86,8 +86,9 @@ struct sections {
     /* Merges two SECTION_MUTE records, like position_merge_records().  May be NULL. */
     bool (*merge_mutes)(const struct server *s, struct str winner, struct str loser,
                         struct buf *out);
-    uint64_t shared_writer;    /* the connection whose shared section is not stored yet, or 0 */
-    uint64_t position_changes; /* counts the writes and arrivals of positions */
+    struct buf timed_mutes;      /* belongs to automation/alarms/mutes.c */
+    uint64_t   shared_writer;    /* the connection whose shared section is not stored yet, or 0 */
+    uint64_t   position_changes; /* counts the writes and arrivals of positions */
     /* A peer had a position of a bridge or group that this broker lacked, and may have further. */
     bool has_past_positions;
     char older_member[384]; /* the last message of front/releases.h */

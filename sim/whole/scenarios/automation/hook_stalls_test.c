@@ -153,6 +153,58 @@ SCENARIO(the_messages_of_a_crashed_runner_come_first)
     expect_text(got, "12");
 }
 
+SCENARIO(a_point_is_corrected_when_the_dead_successor_returns)
+{
+    start_with(2, LINES "wait = 2s\n");
+    uint32_t runner = find_runner("hook"), other = 1 - runner;
+    write_total(other, 1);
+    world_run_for(500);
+    machine_pause(runner);
+    world_run_for(SETTLE_MS);
+    write_total(other, 2);
+    world_run_for(SETTLE_MS);
+    machine_kill(other);
+    machine_resume(runner);
+    world_run_for(SETTLE_MS);
+    expect_text(got, "121");
+    start_broker(other);
+    world_run_for(SETTLE_MS);
+    expect_text(got, "1212");
+    write_total(other, 3);
+    world_run_for(SETTLE_MS);
+    expect_text(got, "12123");
+}
+
+/* The total 1 has the higher Lamport time.  The short cut ends before a takeover. */
+SCENARIO(the_point_that_wins_after_a_cut_is_posted_last)
+{
+    start_with(2, LINES);
+    for (uint32_t round = 0; round < 4; round++) {
+        uint32_t winner = round % 2;
+        net_isolate(1u << A);
+        world_run_for(round < 2 ? 0 : SETTLE_MS);
+        for (int i = 0; i < 20; i++)
+            write_total(winner, 1);
+        world_run_for(500);
+        write_total(1 - winner, 2);
+        world_run_for(round < 2 ? 500 : SETTLE_MS);
+        net_heal_all();
+        world_run_for(SETTLE_MS);
+        expect_last_total('1', text_of("in round %u", round));
+    }
+}
+
+SCENARIO(a_healthy_cluster_posts_each_version_of_a_point_once)
+{
+    start_with(2, LINES "wait = 5s\n");
+    for (int i = 0; i < 40; i++) {
+        write_total((uint32_t)i % 2, i % 10);
+        world_run_for(200);
+    }
+    world_run_for(SETTLE_MS);
+    expect_text(got, "0123456789012345678901234567890123456789");
+}
+
 SCENARIO(no_point_overtakes_the_one_that_it_replaces)
 {
     start_with(1, LINES);

@@ -120,6 +120,43 @@ SCENARIO(a_broker_whose_clock_is_behind_ends_and_replaces_mutes)
     expect_text(muted(B), "cellar/fridge");
 }
 
+SCENARIO(a_mute_from_a_clock_that_is_ahead_begins_at_once_and_never_returns)
+{
+    start_with_alarm(2);
+    machine_step_clock(B, 3 * INT64_C(3600000));
+    expect_http(200, B, "POST /alarms/warm/mute?for=1m&topic=cellar/wine", "");
+    expect_http(200, B, "POST /alarms/warm/mute?for=7d&topic=cellar/fridge", "");
+    world_run_for(SETTLE_MS);
+    expect_text(muted(A), "cellar/fridge cellar/wine");
+    expect_http(200, B, "DELETE /alarms/warm/mute?topic=cellar/fridge", "");
+    stop_broker(B);
+    expect_http(201, A, "POST /topics/cellar/wine", "15");
+    world_run_for(SETTLE_MS);
+    expect_text(muted(A), "cellar/wine");
+    expect_text(stored(A, "$alarms/warm/cellar/wine"), "");
+    world_run_for(SETTLE_MS + 5000);
+    expect_that(*stored(A, "$alarms/warm/cellar/wine") != '\0');
+    start_broker(B);
+    restart(A);
+    expect_text(muted(A), "");
+    machine_step_clock(A, 2 * INT64_C(3600000));
+    world_run_for(1000);
+    expect_text(muted(A), "");
+}
+
+SCENARIO(a_clock_that_is_days_behind_shortens_no_mute)
+{
+    start_with_alarm(2);
+    machine_step_clock(B, -3 * INT64_C(86400000));
+    expect_http(200, A, "POST /alarms/warm/mute?for=1m&topic=cellar/wine", "");
+    world_run_for(SETTLE_MS);
+    expect_text(muted(B), "cellar/wine");
+    machine_step_clock(B, 3 * INT64_C(86400000));
+    world_run_for(SETTLE_MS);
+    expect_text(muted(A), "cellar/wine");
+    expect_text(muted(B), "cellar/wine");
+}
+
 SCENARIO(a_mute_can_be_extended_when_a_merge_has_passed_the_limit)
 {
     start_with_alarm(2);
