@@ -9,7 +9,11 @@ permissions:
   contents: read
 
 jobs:
-  all:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [all, coverage debian]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -20,4 +24,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # for the programs that Debian lacks
         with:
           init-shell: none
-      - run: .ci/in-debian './test all'
+      - run: .ci/in-debian './test ${{ matrix.parts }}'
