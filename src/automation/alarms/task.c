@@ -509,10 +509,27 @@ drop_arrived_marks(struct section_task *t)
     return marks->count < count;
 }
 
+/* The task of a removed alarm has no reader, and scans the states only once.  But records can tell
+ * of the removal ahead of the log.  So the scan waits for the messages that were announced at the
+ * task's start, for as long as a peer offers them. */
+static bool
+has_announced_messages(struct section_task *t)
+{
+    const struct vector *offered = server_latest_vector(t->server);
+    for (uint32_t i = 0; i < t->announced.count; i++) {
+        struct mark m = t->announced.at[i];
+        if (vector_has(offered, m) && !vector_has(server_visible_vector(t->server), m)) {
+            wake(t, TICK_MS / 10);
+            return false;
+        }
+    }
+    return true;
+}
+
 static void
 end_waiting(struct section_task *t)
 {
-    if (must_wait(t) || (t->automaton->section && !open_reader(t)))
+    if (must_wait(t) || !(t->automaton->section ? open_reader(t) : has_announced_messages(t)))
         return;
     t->refusal      = ERR_OK;
     t->live_stamp   = UINT64_MAX;
@@ -669,6 +686,7 @@ task_start(struct server *s, struct task_owner owner, const struct uptime *uptim
     a->fields    = fields_obtain_cache(&s->fields);
     a->ctx       = t;
     a->origin    = server_origin(s);
+    server_add_announced(s, &t->announced);
     enter(t, PHASE_WAITING);
     wake(t, 0);
     return t;

@@ -825,4 +825,30 @@ SCENARIO(a_position_that_is_ahead_of_the_log_hides_no_state)
     expect_text(states(B), "on off");
 }
 
+/* B learns from a comparison of records that A has lost the section, long before it gets A's state.
+ */
+SCENARIO(a_removal_that_is_ahead_of_the_log_ends_all_states)
+{
+    start_with_alarm(2, WARM);
+    world_run_for(UINT64_C(5) * SECOND_MS);
+    net_isolate(1u << B);
+    struct actor *camera = connects(A, "client=camera");
+    for (int i = 0; i < 200; i++)
+        publishes(camera, "topic=picture payload=x pad=60000 qos=1");
+    measure(A, 35);
+    expect_within(PATIENCE_MS, is_text(states(A), "on"));
+    reload_with(A, "");
+    world_run_for(MINUTE_MS);
+    net_heal_all();
+    net_delay(A, B, 200);
+    expect_within(PATIENCE_MS, *query(B, "SELECT 1 FROM log WHERE topic = 'picture'") != '\0');
+    world_run_for(UINT64_C(3) * SECOND_MS);
+    reload_with(B, "");
+    world_run_for(SECOND_MS);
+    expect_text(states(B), "");
+    net_heal_all();
+    world_run_for(PATIENCE_MS);
+    expect_text(states(B), "on off");
+}
+
 SCENARIOS_MAIN
