@@ -414,6 +414,10 @@ on_retired(struct broker *b, uint32_t i, const struct frame *f)
         if (f->retired.at[k].id == b->own.stream &&
             f->retired.at[k].head <= vector_seq(&b->journal.visible, b->own.stream))
             b->unheard_stream = b->own.stream;
+    bool is_early = b->retire_ms == 0 || f->retired.quiet_ms < b->retire_ms;
+    for (uint32_t k = 0; k < f->retired.count && is_early; k++)
+        if (f->retired.at[k].stamp > b->lag.retired_stamp)
+            b->lag.retired_stamp = f->retired.at[k].stamp;
     gossip_on_retired(&in, &f->retired);
     if (b->journal.retirements > before)
         sessions_told_retired(&b->sessions, &b->journal);

@@ -15,8 +15,11 @@ head_at(const struct stream *s, uint32_t slot)
 /* Returns the head that the member should reach.  A peer need not fetch what retention has removed
  * here, and no longer announces a stream that it has retired. */
 static uint64_t
-find_due_head(const struct stream *s, uint32_t slot)
+find_due_head(const struct lag *lag, const struct stream *s, uint32_t slot)
 {
+    if (slot != ROSTER_SELF && s->known[slot] == 0 && lag->retired_stamp > 0 &&
+        s->visible_stamp <= lag->retired_stamp)
+        return 0;
     if (slot != ROSTER_SELF)
         return s->durable > s->floor && s->durable > s->over_at ? s->durable : 0;
     uint64_t head = s->live ? 0 : s->held; /* these messages only wait for the disk */
@@ -41,7 +44,7 @@ check_round(struct lag *lag, const struct lag_round *round, const struct journal
     for (uint32_t i = 0; i < round->wanted.count; i++) {
         const struct mark    m = round->wanted.at[i];
         const struct stream *s = journal_find(j, m.stream);
-        if (!s || head_at(s, slot) >= m.seq || head_at(s, slot) >= find_due_head(s, slot))
+        if (!s || head_at(s, slot) >= m.seq || head_at(s, slot) >= find_due_head(lag, s, slot))
             continue;
         is_open = true;
         if (slot == ROSTER_SELF && round->age_ms >= LAG_BEHIND_MS)
@@ -51,13 +54,13 @@ check_round(struct lag *lag, const struct lag_round *round, const struct journal
 }
 
 static void
-begin_round(struct lag_round *round, const struct journal *j, uint32_t slot)
+begin_round(const struct lag *lag, struct lag_round *round, const struct journal *j, uint32_t slot)
 {
     const struct stream *s;
     round->age_ms = 0;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
-        if (head_at(s, slot) < find_due_head(s, slot))
-            (void)!vector_raise(&round->wanted, (struct mark){s->id, find_due_head(s, slot)});
+        if (head_at(s, slot) < find_due_head(lag, s, slot))
+            (void)!vector_raise(&round->wanted, (struct mark){s->id, find_due_head(lag, s, slot)});
 }
 
 static void
@@ -79,7 +82,7 @@ review_member(struct lag *lag, const struct journal *j, uint32_t slot, uint32_t 
         unused = r;
     }
     if (unused && !has_young)
-        begin_round(unused, j, slot);
+        begin_round(lag, unused, j, slot);
 }
 
 void

@@ -30,6 +30,9 @@ struct lag {
      * those that lacked some of them as well. */
     uint32_t    ahead, alike;
     struct mono looked_at;
+    /* The highest stamp among the streams that peers with a shorter quiet time have retired.  The
+     * journal ignores those retirements.  The owner raises this stamp. */
+    uint64_t retired_stamp;
 };
 
 /* Call this about once a second.  `peers` are the linked members that have told their heads. */

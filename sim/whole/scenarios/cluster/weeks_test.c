@@ -107,4 +107,21 @@ SCENARIO(readings_come_from_a_peer_that_still_has_a_retired_stream)
                           "results.0.series.0.values.0.0"));
 }
 
+/* A would report B as ill for weeks, because B no longer announces a stream that A still keeps. */
+SCENARIO(a_peer_with_a_shorter_retention_is_not_behind)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "retention", "30d");
+    machine_set_option(B, "retention", "2d");
+    start_cluster(2);
+    expect_http(201, B, "POST /topics/t?acks=2", "1");
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+    stop_broker(B);
+    start_broker(B);
+    world_run_for(40000);
+    expect_that(!strstr(body_of(expect_http(200, A, "GET /cluster", "")), ":\"behind\""));
+    expect_text(stored(A, "t"), "1");
+}
+
 SCENARIOS_MAIN
