@@ -42,26 +42,28 @@ static void
 change_state(void *ctx)
 {
     struct switcher *s = ctx;
-    char             name[16], request[TEXT_BYTES], body[TEXT_BYTES] = "";
+    char             name[16], request[TEXT_BYTES];
     if (s->caller.is_waiting || cast.phase != PHASE_BUSY)
         return;
     int      way   = world_chance(30) ? 'b' : s->is_far ? 'i' : 'o';
     uint32_t topic = (uint32_t)world_random(TOPICS);
     snprintf(name, sizeof name, "bridged/%c%u", way, topic);
+    struct mirror   *mirror = history_find_mirror(cast.history, str_of(name));
+    struct switching row    = {.mirror = mirror, .sent_at = cast_now()};
+    row.is_deferred         = !s->is_far && world_chance(20);
     snprintf(request, sizeof request, "POST /topics/%s%s\nHearsay-Retain: 1", name,
-             !s->is_far && world_chance(20) ? "?acks=0" : "");
+             row.is_deferred ? "?acks=0" : "");
     if (topic == 0 && world_chance(30))
-        body[0] = '\0';
+        mirror->emptied_at = cast_now();
     else if (topic == 1) /* a door repeats its values */
-        snprintf(body, sizeof body, "%s", world_chance(50) ? "open" : "closed");
+        snprintf(row.state, sizeof row.state, "%s", world_chance(50) ? "open" : "closed");
     else
-        snprintf(body, sizeof body, "%u", ++change_count);
-    world_trace("%s becomes \"%s\"", name, body);
-    if (body[0] == '\0')
-        history_find_mirror(cast.history, str_of(name))->emptied_at = cast_now();
+        snprintf(row.state, sizeof row.state, "%u", ++change_count);
+    world_trace("%s becomes \"%s\"", name, row.state);
+    row.broker = s->is_far ? FAR_SIDE : cast_any_broker();
+    history_add_switching(cast.history, row);
     s->caller.secret = s->is_far ? NULL : cast.secret;
-    caller_request(&s->caller, s->is_far ? FAR_SIDE : cast_any_broker(), request, str_of(body),
-                   ANSWER_MS);
+    caller_request(&s->caller, row.broker, request, str_of(row.state), ANSWER_MS);
 }
 
 static void
@@ -84,7 +86,8 @@ disturb_far_side(void *unused)
     if (machine_state(FAR_SIDE) == MACHINE_DOWN) {
         if (cast.phase == PHASE_BUSY && world_chance(30)) {
             disk_erase(FAR_SIDE);
-            cast.history->has_emptied_far_side = true;
+            for (uint32_t i = 0; i < cast.history->switchings_count; i++)
+                cast.history->switchings[i].is_erased_at_far_side = true;
         }
         machine_start(FAR_SIDE);
     } else if (is_far_side_cut) {

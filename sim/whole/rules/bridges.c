@@ -1,9 +1,6 @@
 /* The rule about the retained messages at both ends of a bridge (clients/bridges.c). */
 #include "sim/whole/rules/losses.h"
 
-/* A crash loses deferred messages, which the bridge may have sent already. */
-enum { LOSSES = NEW_DISKS | CRASHES | DISK_REFUSALS };
-
 /* Did a bit flip in this state at a broker that was short of peers?  The history does not show
  * which brokers had the state, so the absence of any one counts, from before the broker's restart
  * on. */
@@ -52,23 +49,52 @@ is_end_removed(const struct judge *j, const struct mirror *m)
     return false;
 }
 
+/* The bridge may send a deferred message before it is on a disk. */
+static bool
+may_be_lost_here(const struct judge *j, const struct switching *s)
+{
+    const struct timeline *t = j->timeline;
+    if (timeline_began(t, NEW_DISKS, ANY_BROKER, s->sent_at, NEVER))
+        return true;
+    if (!s->is_deferred)
+        return false;
+    int64_t taken_by = judge_find_commit_end(j, s->broker, s->sent_at + LATENCY_MS);
+    int64_t stored_by =
+        judge_find_commit_end(j, s->broker, taken_by + BOUND_deferred_lost_in_crash);
+    return timeline_crashed(t, 1u << s->broker, s->sent_at, stored_by) ||
+           timeline_lasted(t, DISK_REFUSALS, 1u << s->broker,
+                           s->sent_at - BOUND_delivered_without_disk, stored_by);
+}
+
+/* Has the sending end no state, for a reason that concerns the state of the receiving end? */
+static bool
+is_absence_unseen(const struct judge *j, const struct mirror *m)
+{
+    bool comes_in = m->topic[strlen("bridged/")] == 'i';
+    if ((comes_in ? m->theirs : m->ours)[0] != '\0')
+        return false;
+    EACH_ROW(switching, s, j->history, switchings) {
+        if (s->mirror != m || strcmp(s->state, comes_in ? m->ours : m->theirs) != 0)
+            continue;
+        bool may_have_won = m->emptied_at != NEVER && m->emptied_at >= s->sent_at &&
+                            timeline_were_apart(j->timeline, s->sent_at, j->history->ended_at);
+        if (comes_in ? s->is_erased_at_far_side || may_have_won
+                     : may_be_lost_here(j, s) || is_end_removed(j, m))
+            return true;
+    }
+    return false;
+}
+
 void
 judge_bridges(struct judge *j)
 {
-    bool has_lost        = timeline_began(j->timeline, LOSSES, ANY_BROKER, 0, NEVER);
-    bool has_two_runners = timeline_were_apart(j->timeline, 0, j->history->ended_at);
     EACH_ROW(mirror, m, j->history, mirrors) {
-        char          way       = m->topic[strlen("bridged/")];
-        bool          is_unseen = m->ours[0] == '\0'
-                                      ? way != 'i' && (has_lost || is_end_removed(j, m))
-                                      : way == 'i' && m->theirs[0] == '\0' &&
-                                   (j->history->has_emptied_far_side || has_two_runners);
-        struct mirror intact    = undo_flip(j, m);
+        struct mirror intact = undo_flip(j, m);
         if (strcmp(intact.ours, m->theirs) == 0 ||
             judge_excuses(j, EXCEPTION_damaged_without_peer,
                           was_beyond_repair(j, m->topic, intact.ours) ||
                               was_beyond_repair(j, m->topic, m->theirs)) ||
-            judge_excuses(j, EXCEPTION_absence_is_unseen, is_unseen))
+            judge_excuses(j, EXCEPTION_absence_is_unseen, is_absence_unseen(j, m)))
             continue;
         judge_violate(j, RULE_far_side_has_our_state,
                       "%s is \"%s\" here, and \"%s\" at the far side", m->topic, m->ours,

@@ -275,6 +275,12 @@ history_find_mirror(struct history *h, struct str topic)
 }
 
 void
+history_add_switching(struct history *h, struct switching row)
+{
+    *NEW_ROW(h, switchings) = row;
+}
+
+void
 history_add_sighting(struct history *h, struct sighting row)
 {
     *NEW_ROW(h, sightings) = row;

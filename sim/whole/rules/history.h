@@ -276,7 +276,18 @@ struct mirror {
     int64_t emptied_at; /* when a client last sent an empty message */
 };
 
+/* A client has sent a retained message to one end of the bridge. */
+struct switching {
+    const struct mirror *mirror;
+    char                 state[16];
+    uint32_t             broker;
+    int64_t              sent_at;
+    bool                 is_deferred;
+    bool                 is_erased_at_far_side; /* which has got an empty disk since */
+};
+
 #define HISTORY_TABLES(X)                                                                          \
+    X(switching, switchings)                                                                       \
     X(client, clients)                                                                             \
     X(connection, connections)                                                                     \
     X(interest, interests)                                                                         \
@@ -309,7 +320,7 @@ struct history {
     int64_t retention_ms[WORLD_BROKERS_MAX]; /* NEVER if it is longer than any run */
     /* For each broker, a bit for each one whose message of the very end has not reached its log. */
     uint32_t unheard[WORLD_BROKERS_MAX];
-    bool     has_recovered, has_mqtt_acks, has_hook, has_emptied_far_side;
+    bool     has_recovered, has_mqtt_acks, has_hook;
     /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
     int64_t  lease_ms, retry_ms;
     uint32_t attempts_max, backlog;
@@ -350,6 +361,7 @@ void         history_add_idle_wait(struct history *h, struct idle_wait row);
 void         history_add_reading(struct history *h, struct reading row);
 void         history_add_removal(struct history *h, struct removal row);
 void         history_add_sighting(struct history *h, struct sighting row);
+void         history_add_switching(struct history *h, struct switching row);
 /* Adds the row if there is none. */
 struct mirror *history_find_mirror(struct history *h, struct str topic);
 void           history_add_login(struct history *h, struct login row);

@@ -404,6 +404,33 @@ set_clock(void)
 }
 
 static void
+step_clock(uint32_t broker, int64_t at, int64_t by_ms)
+{
+    add_fault(INCIDENT_CLOCK_STEP, broker, at, at);
+    h->incidents[h->incidents_count - 1].amount = by_ms;
+}
+
+static void
+set_clock_a_little(void)
+{
+    step_clock(A, 600, 3000);
+}
+
+static void
+set_clocks_later(void)
+{
+    step_clock(A, T + 30000, DAY_MS);
+    step_clock(B, T + 30000, -DAY_MS);
+}
+
+static void
+set_clocks_alike(void)
+{
+    step_clock(A, 600, -20000);
+    step_clock(B, 600, -20000);
+}
+
+static void
 cut_with_wrong_clock(void)
 {
     add_fault(INCIDENT_CUT, A, 500, T + 20000);
@@ -1512,6 +1539,36 @@ static void
 far_side_keeps_lost_state(void)
 {
     *history_find_mirror(h, STR("bridged/o1")) = (struct mirror){"bridged/o1", "", "closed", NEVER};
+    history_add_switching(h, (struct switching){h->mirrors, "closed", A, .sent_at = T});
+}
+
+static void
+far_side_keeps_deferred_state(void)
+{
+    far_side_keeps_lost_state();
+    h->switchings->is_deferred = true;
+}
+
+static void
+far_side_keeps_older_deferred_state(void)
+{
+    far_side_keeps_deferred_state();
+    h->switchings->sent_at = T - 15000;
+    history_add_switching(h, (struct switching){h->mirrors, "open", A, T, .is_deferred = true});
+}
+
+static void
+far_side_keeps_deferred_state_of_peer(void)
+{
+    far_side_keeps_deferred_state();
+    h->switchings->broker = B;
+}
+
+static void
+far_side_keeps_later_state(void)
+{
+    far_side_keeps_lost_state();
+    h->switchings->sent_at = T + 30000;
 }
 
 struct damage {
@@ -1700,6 +1757,11 @@ static const struct damage damages[] = {
     NOT_EXCUSED(deleted_message_is_in_file, deleted_stays_deleted, cut),
     NOT_EXCUSED(far_side_keeps_old_state, far_side_has_our_state, crash),
     EXCUSED(far_side_keeps_lost_state, far_side_has_our_state, lose_disk, absence_is_unseen),
+    EXCUSED(far_side_keeps_deferred_state, far_side_has_our_state, crash, absence_is_unseen),
+    NOT_EXCUSED(far_side_keeps_lost_state, far_side_has_our_state, crash),
+    NOT_EXCUSED(far_side_keeps_older_deferred_state, far_side_has_our_state, crash),
+    NOT_EXCUSED(far_side_keeps_deferred_state_of_peer, far_side_has_our_state, crash),
+    NOT_EXCUSED(far_side_keeps_later_state, far_side_has_our_state, lose_disk),
     EXCUSED(user_is_refused, user_is_accepted, cut, user_change_not_replicated),
     EXCUSED(removed_user_logs_in, removed_user_is_refused, cut, user_change_not_replicated),
     FORBIDDEN(removed_user_logs_in_at_start, removed_user_is_refused),
@@ -1733,6 +1795,10 @@ static const struct damage damages[] = {
     EXCUSED(job_is_forgotten, job_is_finished, remove_only_at_peer, removed_by_retention),
     NOT_EXCUSED(job_overtakes, jobs_keep_order, remove_when_old),
     NOT_EXCUSED(delayed_is_late, delay_is_kept, set_retention),
+    NOT_EXCUSED(delayed_is_late, delay_is_kept, set_clock_a_little),
+    NOT_EXCUSED(delayed_is_late, delay_is_kept, set_clocks_later),
+    NOT_EXCUSED(delayed_is_late, delay_is_kept, set_clocks_alike),
+    NOT_EXCUSED(delayed_is_early, delay_is_kept, set_clock),
     NOT_EXCUSED(hook_skips, hook_gets_each, remove_when_old),
     EXCUSED(hook_skips, hook_gets_each, remove_in_cut, removed_by_retention),
     NOT_EXCUSED(far_side_keeps_lost_state, far_side_has_our_state, set_retention),

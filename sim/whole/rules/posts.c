@@ -65,21 +65,97 @@ check_key(struct judge *j, const struct message *m)
                           LETTER(first->next->origin), SECONDS(first->next->stored_at));
 }
 
-static bool
-is_earlier_copy_removed(const struct judge *j, const struct copy *c)
+/* The least and the most by which a wall clock was ahead. */
+struct lead {
+    int64_t least_ms, most_ms;
+};
+
+static struct lead
+find_lead(const struct judge *j, uint32_t broker, int64_t from, int64_t to)
 {
+    struct lead lead = {0};
+    int64_t     ms   = 0;
+    EACH_ROW(incident, i, j->history, incidents) {
+        if (i->kind != INCIDENT_CLOCK_STEP || i->broker != broker || (int64_t)i->began_ms > to)
+            continue;
+        ms += i->amount;
+        if ((int64_t)i->began_ms < from)
+            lead = (struct lead){ms, ms};
+        else
+            lead = (struct lead){earlier_of(lead.least_ms, ms), later_of(lead.most_ms, ms)};
+    }
+    return lead;
+}
+
+static bool
+is_earlier_copy_removed(const struct judge *j, const struct copy *c, int64_t at)
+{
+    int64_t sent_at = c->message->attempts->sent_at;
     EACH_LINKED(stay, s, c->message->stays)
-        if (s->stored_at < c->stored_at && losses_has_aged_out(j, s))
+        if (s->stored_at - find_lead(j, s->origin, sent_at, s->seen_at).most_ms < at &&
+            !history_is_same_id(s->id, c->id) && losses_has_aged_out(j, s))
             return true;
     return false;
+}
+
+/* The clock of the accepting broker sets the due time, and each coordinator compares that with its
+ * own clock.  `at` is the true time of the copy. */
+static bool
+is_early(const struct judge *j, const struct copy *sent, int64_t at)
+{
+    EACH_LINKED(attempt, a, sent->message->attempts) {
+        int64_t wait_ms =
+            sent->message->delay_ms - 1 +
+            find_lead(j, a->broker, a->sent_at, earlier_of(a->answered_at, at)).least_ms -
+            find_lead(j, sent->origin, a->sent_at, at).most_ms;
+        if (at >= timeline_after(j->timeline, a->sent_at, later_of(wait_ms, -1)))
+            return false;
+    }
+    return true;
+}
+
+static bool
+is_late(struct judge *j, const struct copy *sent, int64_t at)
+{
+    const struct timeline *t = j->timeline;
+    const struct attempt  *a = sent->message->attempts;
+    if (a->answer != ANSWER_STORED)
+        return false;
+    int64_t least_ms = find_lead(j, sent->origin, a->sent_at, at).least_ms;
+    EACH_ROW(term, term, j->history, terms)
+        if (term->from <= at && term->to >= a->sent_at)
+            least_ms = earlier_of(least_ms, find_lead(j, term->broker, a->sent_at, at).least_ms);
+    int64_t skew_ms = find_lead(j, a->broker, a->sent_at, a->answered_at).most_ms - least_ms;
+    int64_t due     = a->answered_at + later_of(sent->message->delay_ms + skew_ms, 0);
+    return at > due + PROMPT_MS &&
+           !judge_excuses(j, EXCEPTION_removed_by_retention,
+                          is_earlier_copy_removed(j, sent, at)) &&
+           !judge_excuses(j, EXCEPTION_delay_waits_for_cluster,
+                          !timeline_was_calm(t, due, due + PROMPT_MS) &&
+                              at <= timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
+}
+
+/* A copy has the time of its origin's clock, and a clock that was set back shows some times twice.
+ * So each span between two steps of that clock is tried. */
+static bool
+is_on_time(struct judge *j, const struct copy *sent)
+{
+    for (int64_t from = 0, to; from != NEVER; from = to) {
+        to         = timeline_next(j->timeline, CLOCK_STEPS, 1u << sent->origin, from + 1);
+        int64_t at = sent->stored_at - find_lead(j, sent->origin, from + 1, from).most_ms;
+        if (at >= from && at <= to && !is_early(j, sent, at) && !is_late(j, sent, at))
+            return true;
+    }
+    /* The history cannot tell on which side of a leap a wrong clock has shown a time. */
+    return !judge_has_true_time(j, sent) &&
+           timeline_began(j->timeline, 1 << INCIDENT_LEAP, ANY_BROKER, 0, NEVER);
 }
 
 static void
 check_delay(struct judge *j, const struct message *m)
 {
-    const struct timeline *t    = j->timeline;
-    const struct copy     *sent = m->copies;
-    const struct attempt  *a    = m->attempts;
+    const struct copy    *sent = m->copies;
+    const struct attempt *a    = m->attempts;
     if (!sent)
         return;
     for (const struct copy *first = sent; first->next; first = first->next)
@@ -90,19 +166,7 @@ check_delay(struct judge *j, const struct message *m)
                           "%s was published by %c at %.3f and by %c at %.3f", m->text,
                           LETTER(first->origin), SECONDS(first->stored_at),
                           LETTER(first->next->origin), SECONDS(first->next->stored_at));
-
-    /* The message is due by the clock of one broker, and is published by that of another. */
-    if (timeline_began(t, CLOCK_STEPS, ANY_BROKER, 0, NEVER))
-        return;
-    int64_t due = a->answered_at + m->delay_ms;
-    bool    is_late =
-        a->answer == ANSWER_STORED && sent->stored_at > due + PROMPT_MS &&
-        !judge_excuses(j, EXCEPTION_removed_by_retention, is_earlier_copy_removed(j, sent)) &&
-        !judge_excuses(j, EXCEPTION_delay_waits_for_cluster,
-                       !timeline_was_calm(t, due, due + PROMPT_MS) &&
-                           sent->stored_at <=
-                               timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
-    if (is_late || sent->stored_at < timeline_after(t, a->sent_at, m->delay_ms - 1))
+    if (!is_on_time(j, sent))
         judge_violate(j, RULE_delay_is_kept, "%s was due at %.3f, and %c published it at %.3f",
                       m->text, SECONDS(a->sent_at + m->delay_ms), LETTER(sent->origin),
                       SECONDS(sent->stored_at));
