@@ -354,4 +354,27 @@ SCENARIO(a_senseless_will_is_not_sent)
     expect_text(stored(B, "will"), "a");
 }
 
+/* A would hand the restored session over without writing its cursor.  The lent copy would then hold
+ * A's checkpoint back, and a crash would repeat up to a minute of messages to all other clients. */
+SCENARIO(a_handover_right_after_a_start_does_not_hold_the_checkpoint_back)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=u qos=1");
+    world_run_for(5000);
+    machine_kill(A);
+    start_broker(A);
+    world_run_for(300);
+    reconnects(lamp, B, "present=1");
+
+    struct actor *fan = connects(A, "client=fan expiry=3600");
+    subscribes(fan, "filter=t qos=1");
+    expect_http(201, A, "POST /topics/t", "on");
+    accepts(fan, "payload=on");
+    world_run_for(15000);
+    machine_kill(A);
+    reconnects(fan, B, "present=1");
+    receives_nothing(fan, 3000);
+}
+
 SCENARIOS_MAIN
