@@ -120,7 +120,7 @@ serve(struct config *config, struct buf *problem)
     struct endpoint at;
     char            text[ENDPOINT_TEXT_BYTES];
     struct endpoint self = server_await_name(config);
-    server_watch_syncs();
+    server_watch_disk_calls();
     if (open_server(&s, config, &self, problem) != ERR_OK) {
         if (config->log_file[0] == '\0')
             return complain(problem, EXIT_ERROR);

@@ -149,6 +149,7 @@ static const struct broker_state {
      EXIT_OK},
     {"unsupported", "runs a release that cannot delete, or lacks --messages-only; upgrade it",
      EXIT_ERROR},
+    {"hanging", "has a disk that hangs, and deletes when it answers again", EXIT_ERROR},
     {"damaged", "cannot erase the messages; see its log", EXIT_ERROR},
 };
 

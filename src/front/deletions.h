@@ -73,6 +73,7 @@ enum erasure_state {
     ERASURE_RUNNING,
     ERASURE_WIPING, /* the WAL and free pages are left; this waits for readers of the file */
     ERASURE_DAMAGED,
+    ERASURE_HANGING, /* the disk does not answer, whichever deletions the broker has */
     ERASURE_PENDING, /* the broker has not reported the same deletions yet */
     ERASURE_UNREACHABLE,
     ERASURE_UNSUPPORTED,

@@ -16,7 +16,7 @@
  *              every linked peer.  It gives up after STOP_COPIES_MS.  If its own disk took longer,
  *              up to STOP_HAND_OVER_MS, the peers get another STOP_REPLICATE_MS.
  *   GOODBYE    The broker tells its peers that it leaves, and closes all connections.  Only from
- *              here on does server_publish_own() return REFUSED.  The process ends after STOP_MS at
+ *              here on does server_publish_own() return REFUSED.  The loop ends after STOP_MS at
  *              the latest.
  *
  * Clients stay connected until GOODBYE.  A client that then moves to another broker finds its
@@ -35,7 +35,7 @@ enum {
     STOP_COPIES_MS    = 2000, /* also the limit for publishes that wait for their copies */
     STOP_HAND_OVER_MS = 3000,
     STOP_REPLICATE_MS = 1000,
-    STOP_MS           = 5000,
+    STOP_MS           = 4700, /* the rest of the promised 5 s is for closing the files */
 };
 
 /* The callbacks of one module.  Each may be NULL, and each may call any function of the server. */

@@ -33,8 +33,10 @@ void server_stop(struct server *s);
 void server_free(struct server *s);
 /* Call the first before server_open(), and the second between server_run() and server_free().  If
  * the disk hangs, the whole process then exits with 1 when the time for a stop is over. */
-void server_watch_syncs(void);
+void server_watch_disk_calls(void);
 void server_guard_exit(const struct server *s);
+/* Returns when the oldest running read of a database began, or MONO_NEVER. */
+struct mono server_oldest_read(void);
 
 /* Logs the addresses of the TCP listeners on other ports than the main one. */
 void server_log_other_ports(const struct server *s);

@@ -134,10 +134,11 @@ void                     store_look(struct store *s);
 const struct store_disk *store_disk(const struct store *s);
 /* Writes and syncs one page, unless the store refuses commits or the disk has no room. */
 void store_write_probe(struct store *s, struct wall now);
-/* Has `on_sync` called before and after each sync of any store of this process, on the thread that
- * waits for it.  Call this before the first store is opened. */
-typedef void store_sync_observer(bool begins);
-void         store_observe_syncs(store_sync_observer *on_sync);
+/* Has `on_call` called before and after each read and sync of any store of this process, on the
+ * thread that waits for the disk.  Call this before the first store is opened. */
+enum disk_call { DISK_READ, DISK_SYNC, DISK_CALL_KINDS };
+typedef void store_call_observer(enum disk_call kind, bool begins);
+void         store_observe_calls(store_call_observer *on_call);
 /* Returns the bytes that the log takes in the file, or those of all used pages until retention has
  * measured the rest (store_survey.h).  Call it on the store's thread. */
 uint64_t store_log_bytes(struct store *s);

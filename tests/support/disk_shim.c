@@ -7,16 +7,19 @@
  *   read-only      whatever writes fails with EROFS, and statvfs says so
  *   fsync-waits    fsync and fdatasync wait as long as that stands there; the first that does
  *                  makes the file $DISK_SHIM.waits, so that a test knows that one hangs there
+ *   read-waits     pread waits in the same way, but only on the thread named "reader"
  *   fsync-slow     fsync and fdatasync take 100 ms more
  *   fsync-crawls   fsync and fdatasync take 5 s more
  *   piece-eio      sync_file_range fails, and no sync says so again
  *   nfs smb fuse   fstatfs says that the folder lies on such a file system */
+#undef _FORTIFY_SOURCE /* which would define pread64() itself */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
@@ -114,17 +117,26 @@ sync_file_range(int fd, off64_t at, off64_t n, unsigned flags)
 }
 
 static void
-wait_while_told(void)
+wait_while_told(const char *word)
 {
     const char           *path = getenv("DISK_SHIM");
     const struct timespec tick = {.tv_nsec = 2 * 1000 * 1000};
     char                  waits[4096];
-    if (!path || !says("fsync-waits"))
+    if (!path || !says(word))
         return;
     snprintf(waits, sizeof waits, "%s.waits", path);
     close(open(waits, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    while (says("fsync-waits"))
+    while (says(word))
         clock_nanosleep(CLOCK_MONOTONIC, 0, &tick, NULL);
+}
+
+ssize_t
+pread64(int fd, void *p, size_t n, off64_t at)
+{
+    char thread[16] = "";
+    if (prctl(PR_GET_NAME, thread) == 0 && strcmp(thread, "reader") == 0 && is_ours(fd, ""))
+        wait_while_told("read-waits");
+    return REAL(pread64)(fd, p, n, at);
 }
 
 static int
@@ -132,7 +144,7 @@ sync_fails(int fd)
 {
     if (!is_ours(fd, ""))
         return 0;
-    wait_while_told();
+    wait_while_told("fsync-waits");
     if (says("fsync-slow"))
         usleep(100000);
     if (says("fsync-crawls"))

@@ -23,6 +23,7 @@ reply_with_brokers(struct conn *c, struct http_conn *h)
         [ERASURE_RUNNING]     = "erasing",
         [ERASURE_WIPING]      = "wiping",
         [ERASURE_DAMAGED]     = "damaged",
+        [ERASURE_HANGING]     = "hanging",
         [ERASURE_PENDING]     = "pending",
         [ERASURE_UNREACHABLE] = "unreachable",
         [ERASURE_UNSUPPORTED] = "unsupported",

@@ -87,6 +87,14 @@ delete_request_free_abandoned(struct deleting *x, bool frees_all)
 }
 
 void
+delete_request_close_waiting(struct deleting *x)
+{
+    for (uint32_t i = 0; i < DELETE_JOBS_MAX; i++)
+        if (x->jobs[i] && delete_job_conn(x->jobs[i]))
+            conn_close(delete_job_conn(x->jobs[i]));
+}
+
+void
 delete_request_on_stored(struct server *s, uint64_t id, enum err err)
 {
     for (uint32_t i = 0; i < DELETE_JOBS_MAX; i++) {
@@ -311,6 +319,8 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
     enum err            e    = deleting_check_members(s, request->kind);
     if (e != ERR_OK)
         return e;
+    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+        return ERR_IO;
     while (*slot)
         if (++slot == s->embedded->deleting.jobs + DELETE_JOBS_MAX)
             return ERR_BUSY;

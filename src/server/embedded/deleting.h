@@ -80,5 +80,7 @@ void delete_request_on_stored(struct server *s, uint64_t id, enum err err);
 /* Frees the requests that nothing else will end: those whose client has gone while a layer asked
  * the other brokers, or with `frees_all` those of a broker that has stopped. */
 void delete_request_free_abandoned(struct deleting *x, bool frees_all);
+/* Closes the connections of all requests.  A hanging disk may still store their deletions. */
+void delete_request_close_waiting(struct deleting *x);
 
 #endif

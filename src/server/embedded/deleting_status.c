@@ -24,6 +24,8 @@ own_report(const struct server *s)
     const struct deletions         *set = server_deletions(s);
     const struct deletion_progress *p   = &s->embedded->erasing.progress;
     struct erasure_report r = {.version = set ? set->version : 0, .state = ERASURE_RUNNING};
+    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+        return (struct erasure_report){.version = r.version, .state = ERASURE_HANGING};
     if (p->version != r.version || s->embedded->deleting.obsolete.n > 0)
         return r;
     const struct layer_deletions *layer = layers_deletions(s);
@@ -49,7 +51,7 @@ deleting_report(struct server *s)
     struct deleting            *x = &s->embedded->deleting;
     const struct erasure_report r = own_report(s);
     char                        text[FRAME_BYTES];
-    if (r.version == 0 ||
+    if ((r.version == 0 && r.state != ERASURE_HANGING) ||
         (r.version == x->sent.version && r.state == x->sent.state && r.percent == x->sent.percent &&
          x->link_ups == server_link_ups(s) && !mono_reached(server_now(s), x->repeat_at)))
         return;
@@ -81,7 +83,7 @@ deleting_on_frame(struct server *s, const struct addr *from, struct str text)
 {
     struct erasure_report r;
     if (!read_number(&text, INT64_MAX, &r.version) ||
-        !read_number(&text, ERASURE_DAMAGED, &r.state) || !read_number(&text, 100, &r.percent))
+        !read_number(&text, ERASURE_HANGING, &r.state) || !read_number(&text, 100, &r.percent))
         return;
     if (!read_number(&text, 1, &r.can_retire))
         r.can_retire = 0;
@@ -134,12 +136,15 @@ embedded_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
     for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
         const struct roster_member *m =
             roster_member(broker_roster(server_broker(s)), (uint8_t)slot);
-        const struct erasure_report *r =
-            own.version != 0 ? &s->embedded->deleting.received[slot] : &own;
+        const struct erasure_report *r = &s->embedded->deleting.received[slot];
         if (!m)
             continue;
-        struct erasure e = {m->addr, ERASURE_PENDING, 0};
-        if (r == &own || (r->nonce == m->nonce && r->version == own.version))
+        struct erasure e      = {m->addr, ERASURE_PENDING, 0};
+        bool           is_ill = broker_illness(server_broker(s), (uint8_t)slot) == ILLNESS_NO_STORE;
+        bool is_current       = r->state == ERASURE_HANGING ? is_ill : r->version == own.version;
+        if (own.version == 0)
+            e = (struct erasure){m->addr, ERASURE_DONE, 100};
+        else if (r->nonce == m->nonce && is_current)
             e = (struct erasure){m->addr, (enum erasure_state)r->state, (uint32_t)r->percent};
         if (!(reachable >> slot & 1))
             e.state = ERASURE_UNREACHABLE;

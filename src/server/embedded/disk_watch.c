@@ -2,6 +2,14 @@
 
 #include "base/trace.h"
 
+void
+disk_watch_note_read(struct disk_watch *w, struct mono began)
+{
+    bool is_same  = began.ms != MONO_NEVER.ms && began.ms == w->read_began.ms;
+    w->read_ms    = is_same ? w->read_ms + 1000 : 0;
+    w->read_began = began;
+}
+
 bool
 disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_ms)
 {
@@ -9,13 +17,13 @@ disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_m
     w->stuck_ms       = was_queued && progress == w->progress ? w->stuck_ms + 1000 : 0;
     w->progress       = progress;
     w->is_tick_queued = true;
-    if (timeout_ms > 0 && w->stuck_ms >= timeout_ms) {
+    if (timeout_ms > 0 && (w->stuck_ms >= timeout_ms || w->read_ms >= timeout_ms)) {
         if (!disk_watch_sees_hang(w))
             tracef(
                 TRACE_ERROR,
                 "the disk has not answered for %llu s, so publishes are refused: check the disk, "
                 "or raise disk-timeout if it is only slow",
-                (unsigned long long)(w->stuck_ms / 1000));
+                (unsigned long long)(timeout_ms / 1000));
         w->probes_left = DISK_PROBES;
     }
     return !was_queued;

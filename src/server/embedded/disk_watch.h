@@ -5,7 +5,8 @@
  * has waited for `disk-timeout`, and neither a job nor a sync has ended in that time.  Syncs count
  * because a commit behind a checkpoint needs four of them, and a disk that is merely slow should
  * keep its work.  The watch counts seconds instead of reading a clock, so a stall of the whole
- * process does not blame the disk.
+ * process does not blame the disk.  The disk also hangs when a single read of any thread has taken
+ * that long.
  *
  * A broker with a hanging disk refuses publishes, so it has no commits that could show a recovery.
  * Each tick therefore writes a probe, until DISK_PROBES have ended without a new hang.  At all
@@ -13,16 +14,17 @@
 #ifndef SERVER_EMBEDDED_DISK_WATCH_H
 #define SERVER_EMBEDDED_DISK_WATCH_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/instant.h"
 
 enum { DISK_PROBES = 5 };
 
 /* A zeroed struct is the initial state. */
 struct disk_watch {
-    bool     is_tick_queued;
-    uint64_t progress, stuck_ms;
-    uint32_t probes_left;
+    bool        is_tick_queued;
+    uint64_t    progress, stuck_ms;
+    struct mono read_began;
+    uint64_t    read_ms;
+    uint32_t    probes_left;
 };
 
 static inline bool
@@ -31,6 +33,8 @@ disk_watch_sees_hang(const struct disk_watch *w)
     return w->probes_left > 0;
 }
 
+/* Call this before disk_watch_on_second(), with the result of server_oldest_read(). */
+void disk_watch_note_read(struct disk_watch *w, struct mono began);
 /* Call this each second.  `progress` counts the jobs and syncs that have ended, and a `timeout_ms`
  * of 0 is no limit.  Returns true if the caller has to queue a tick; only one waits at a time. */
 bool disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_ms);

@@ -368,6 +368,7 @@ server_on_tend(void *ctx)
     struct server *s        = ctx;
     uint64_t       progress = s->embedded->jobs_done + store_writes(s->embedded->store).syncs;
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
+    disk_watch_note_read(&s->embedded->disk_watch, server_oldest_read());
     if (disk_watch_on_second(&s->embedded->disk_watch, progress, s->config->disk_timeout))
         submit_tick(s);
     if (disk_watch_sees_hang(&s->embedded->disk_watch) !=

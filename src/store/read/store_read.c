@@ -138,7 +138,7 @@ store_reader_open(struct store_reader **reader, const struct store *s)
     r->turns               = s->turns;
     buf_init(&r->deps, 0);
     buf_init(&r->bytes, 0);
-    int rc = sqlite3_open_v2(s->path, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
+    int rc = sqlite3_open_v2(s->path, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, VFS_NAME);
     if (rc == SQLITE_OK && (!unpack_register(r->db) || !store_trail_register(r->db)))
         rc = SQLITE_NOMEM;
     if (rc == SQLITE_OK)

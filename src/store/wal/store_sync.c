@@ -25,22 +25,33 @@ wal_sync_fini(struct wal_sync *w)
     pthread_cond_destroy(&w->has_ended);
 }
 
-static store_sync_observer *observer;
+static store_call_observer *observer;
 
 void
-store_observe_syncs(store_sync_observer *on_sync)
+store_observe_calls(store_call_observer *on_call)
 {
-    observer = on_sync;
+    observer = on_call;
+}
+
+int
+watched_read(sqlite3_file *file, void *bytes, int count, sqlite3_int64 offset)
+{
+    if (observer)
+        observer(DISK_READ, true);
+    int rc = file->pMethods->xRead(file, bytes, count, offset);
+    if (observer)
+        observer(DISK_READ, false);
+    return rc;
 }
 
 int
 watched_sync(sqlite3_file *file, int flags)
 {
     if (observer)
-        observer(true);
+        observer(DISK_SYNC, true);
     int rc = file->pMethods->xSync(file, flags);
     if (observer)
-        observer(false);
+        observer(DISK_SYNC, false);
     return rc;
 }
 

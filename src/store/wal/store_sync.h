@@ -41,7 +41,8 @@ void wal_sync_fini(struct wal_sync *w);
 void wal_sync_postpone(struct wal_sync *w);
 /* Requests a sync, and returns when it has ended.  A sync that fails ends the process. */
 void wal_sync_now(struct wal_sync *w);
-/* Calls the file's xSync, and tells the observer of store_observe_syncs(). */
+/* These functions call the file's method, and tell the observer of store_observe_calls(). */
+int watched_read(sqlite3_file *file, void *bytes, int count, sqlite3_int64 offset);
 int watched_sync(sqlite3_file *file, int flags);
 
 #endif

@@ -3,8 +3,6 @@
 #include "base/mem.h"
 #include "store/wal/store_wipe.h"
 
-#define VFS_NAME "hearsay"
-
 enum {
     GROWTH_PAGES_MAX = 1 << 22, /* far more than one commit adds */
     /* A checkpoint takes the first reader's lock before it copies.  A restart of the WAL takes
@@ -88,7 +86,7 @@ static int
 read_file(sqlite3_file *file, void *bytes, int count, sqlite3_int64 offset)
 {
     int rc = flush_gathered(file);
-    return rc == SQLITE_OK ? REAL(file, xRead, bytes, count, offset) : rc;
+    return rc == SQLITE_OK ? watched_read(FILE_OF(file)->real, bytes, count, offset) : rc;
 }
 
 static int

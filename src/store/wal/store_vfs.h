@@ -1,4 +1,4 @@
-/* store_vfs.h - the VFS through which the store's writing connections reach their files.
+/* store_vfs.h - the VFS through which the store's connections reach their files.
  *
  * It lies on top of SQLite's default VFS, and passes every call on.  A file does more once it has
  * been given some of these helpers:
@@ -21,6 +21,9 @@
 #include "store/wal/store_gather.h"
 #include "store/wal/store_pace.h"
 #include "store/wal/store_sync.h"
+
+/* The first vfs_open() registers this name. */
+#define VFS_NAME "hearsay"
 
 /* Counts successful calls.  Connections on several threads may share one meter. */
 struct meter {

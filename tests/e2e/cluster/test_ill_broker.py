@@ -334,13 +334,26 @@ def test_a_stop_does_not_wait_for_a_hanging_disk(cluster, is_noticed):
     began = time.monotonic()
     assert pair.ill.stop() == 1 and "the disk does not answer" in pair.ill.stderr()
     print(f"stop: {time.monotonic() - began:.1f} s")
-    assert time.monotonic() - began < STOP_S + 0.5 or SLOW  # the process needs a moment to exit
+    assert time.monotonic() - began < STOP_S or SLOW
     pair.shim.work()
     assert pair.well.stop() == 0
     assert bodies(pair.ill.start(), "kept") == ["1"]
 
 
 @pytest.mark.long
+def test_a_hang_of_reads_alone_is_noticed(cluster):
+    # Broken if a broker that can only write stays ready, lets a CONNECT wait for ever, or cannot be stopped.
+    pair = Pair(cluster, True, "disk-timeout = 2s\nmqtt-connect-time = 1s\n")
+    pair.shim.fail("read-waits")
+    pair.ill.publish("a", "a commit empties the reader's cache")
+    with mqtt.Wire(pair.ill) as wire:
+        wire.send(mqtt.packet(0x10, mqtt.text(b"MQTT") + b"\4\2\0\0" + mqtt.text(b"sensor")))
+        assert wire.read() is None
+    assert pair.ill.cluster()["disk"] == "hanging"
+    cluster.wait_coordinator(pair.well, [pair.well])
+    assert pair.ill.stop() == 1 and "the disk does not answer" in pair.ill.stderr()
+
+
 def test_a_lone_broker_with_a_full_disk_stays_ready(cluster):
     # Broken if readers are kept from the only broker, or it gives up an office that no other broker can take.
     broker = start(cluster, "disk-reserve = 1M\n")

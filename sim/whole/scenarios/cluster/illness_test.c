@@ -152,4 +152,36 @@ SCENARIO(syncs_of_5_s_at_the_other_broker_are_tolerated)
     expect_slow_syncs_to_be_tolerated(A);
 }
 
+/* ---- requests that need a hanging disk ---- */
+
+SCENARIO(a_connack_does_not_wait_for_a_hanging_disk)
+{
+    start_cluster(2);
+    disconnects(connects(B, "client=lamp expiry=3600"));
+    world_run_for(5000);
+    make_ill(B, HANGING);
+    is_disconnected(dials(B, "client=lamp clean=1"));
+    connects(B, "client=sensor clean=1"); /* this client needs no write */
+}
+
+static const char *
+erasure_at_peer(uint32_t broker)
+{
+    world_run_for(1000);
+    return member_of(expect_http(200, broker, "GET /deletions", ""), "brokers.1.state");
+}
+
+SCENARIO(a_deletion_does_not_wait_for_a_hanging_disk)
+{
+    start_cluster(2);
+    expect_http(201, A, "POST /topics/t?acks=2", "secret");
+    make_ill(B, HANGING);
+    expect_http(200, A, "DELETE /topics/t", "");
+    expect_http(0, B, "DELETE /topics/t", "");
+    expect_http(503, B, "DELETE /topics/t", "");
+    expect_text(erasure_at_peer(A), "hanging");
+    disk_set_hanging(B, false);
+    expect_within(PATIENCE_MS, is_text(erasure_at_peer(A), "erased"));
+}
+
 SCENARIOS_MAIN

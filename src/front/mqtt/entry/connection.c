@@ -446,7 +446,10 @@ front_deadline(struct conn *c)
     struct mqtt_conn *m   = conn_state(c);
     struct mono       end = mono_after(m->last_input_at, m->keep_alive_ms);
     if (!m->session && m->is_paused) { /* CONNECT has arrived, and waits for other brokers */
-        conn_deadline(c, mono_after(server_now(conn_server(c)), mqtt_limits_of(c)->connect_ms));
+        if (server_readiness(conn_server(c)).disk_hangs) /* ... or for the session's records */
+            conn_close(c);
+        else
+            conn_deadline(c, mono_after(server_now(conn_server(c)), mqtt_limits_of(c)->connect_ms));
         return;
     }
     /* While the broker does not read the conn, the silence is not the client's fault. */

@@ -111,6 +111,7 @@ mqtt_server_tick(struct mqtt_server *mqtt)
     mqtt_states_tick(mqtt);
     mqtt_memberships_tick(mqtt);
     mqtt_records_tick(mqtt);
+    mqtt_save_close_waiting(mqtt);
     if (server_has_others(mqtt->server)) {
         struct mqtt_session *some[PREFETCH_COUNT];
         enum cluster_contact contact       = mqtt_cluster_contact(mqtt->server);

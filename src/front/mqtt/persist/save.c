@@ -583,6 +583,17 @@ release_unsaved(struct mqtt_saver *n)
     }
 }
 
+void
+mqtt_save_close_waiting(struct mqtt_server *mqtt)
+{
+    const struct readiness ready = server_readiness(mqtt->server);
+    if (!ready.disk_hangs || !ready.is_relieved)
+        return;
+    SESSIONS_EACH (s, mqtt)
+        if (s->conn && (s->is_save_urgent || (s->is_saving && is_waiting(s))))
+            conn_close(s->conn);
+}
+
 /* The disk works again: saves the sessions whose clients still wait for PUBCOMP. */
 static void
 save_owed_releases(struct mqtt_server *mqtt)

@@ -123,6 +123,8 @@ void mqtt_save_before_pubcomp(struct conn *c, struct mqtt_conn *m, uint16_t id, 
  * the deletion of the client's previous session.  This works for any expiry interval.  While the
  * disk refuses writes, it does nothing. */
 void mqtt_save_await_commit(struct mqtt_session *s);
+/* Closes the connections whose output waits for a hanging disk, if another broker is healthy. */
+void mqtt_save_close_waiting(struct mqtt_server *mqtt);
 /* Schedules the position of the share with this link to be written soon.  Remove
  * the link from its list before freeing the share. */
 void mqtt_save_share(struct mqtt_server *mqtt, struct list *save_link);
