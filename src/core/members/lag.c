@@ -9,7 +9,7 @@ enum { STEP_MS_MAX = 2000 };
 static uint64_t
 head_at(const struct stream *s, uint32_t slot)
 {
-    return slot == ROSTER_SELF ? s->visible : s->known[slot];
+    return slot == ROSTER_SELF ? s->held : s->known[slot];
 }
 
 /* Returns the head that the member should reach.  A peer need not fetch what retention has removed
@@ -22,7 +22,7 @@ find_due_head(const struct lag *lag, const struct stream *s, uint32_t slot)
         return 0;
     if (slot != ROSTER_SELF)
         return s->durable > s->floor && s->durable > s->over_at ? s->durable : 0;
-    uint64_t head = s->live ? 0 : s->held; /* these messages only wait for the disk */
+    uint64_t head = 0;
     for (uint32_t i = 0; i < MEMBERS_MAX && !list_is_empty(&s->lacking); i++)
         head = s->known[i] > head ? s->known[i] : head;
     return head;

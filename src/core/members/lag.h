@@ -7,7 +7,11 @@
  * Rounds overlap, so that a backlog which arises just after the start of one is noticed in time.
  *
  * Each broker judges itself and its linked peers, from their HEADS.  It therefore also notices a
- * peer that does not know of its own lack, for example because that peer refuses a stream. */
+ * peer that does not know of its own lack, for example because that peer refuses a stream.
+ *
+ * A broker does not count the messages that only wait for its own disk.  A checkpoint holds them up
+ * for several syncs, and only the time of each sync tells a slow disk from a hanging one
+ * (server/embedded/disk_watch.h). */
 #ifndef CORE_MEMBERS_LAG_H
 #define CORE_MEMBERS_LAG_H
 

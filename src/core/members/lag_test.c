@@ -117,17 +117,16 @@ test_a_backlog_behind_a_slow_round_is_noticed_in_time(void **state)
 }
 
 static void
-test_messages_that_wait_for_the_own_disk_are_lacked(void **state)
+test_messages_that_wait_for_the_own_disk_are_not_lacked(void **state)
 {
-    /* Broken if a coordinator keeps its office for the whole of a long disk-timeout. */
+    /* Broken if a checkpoint on a slow disk costs a coordinator its office. */
     (void)state;
     struct lag_fixture f;
     open_fixture(&f);
     f.stream->held = f.stream->known[PEER] = 1;
     for (f.now.ms = 0; f.now.ms <= LAG_BEHIND_MS; f.now.ms += 1000)
         lag_review(&f.lag, &f.journal, PEER_BIT, f.now);
-    assert_int_equal(f.lag.behind, SELF_BIT);
-    assert_int_equal(f.lag.ahead, PEER_BIT);
+    assert_int_equal(f.lag.behind, 0);
     close_fixture(&f);
 }
 
@@ -140,7 +139,7 @@ main(void)
         cmocka_unit_test(test_removed_and_retired_messages_are_not_lacked),
         cmocka_unit_test(test_an_own_stall_blames_nobody),
         cmocka_unit_test(test_a_backlog_behind_a_slow_round_is_noticed_in_time),
-        cmocka_unit_test(test_messages_that_wait_for_the_own_disk_are_lacked),
+        cmocka_unit_test(test_messages_that_wait_for_the_own_disk_are_not_lacked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -124,32 +124,61 @@ ILLNESS_SCENARIOS(has_a_full_disk, FULL)
 ILLNESS_SCENARIOS(has_a_read_only_disk, READ_ONLY)
 ILLNESS_SCENARIOS(has_a_hanging_disk, HANGING)
 
-/* A broker that is merely slow keeps its clients.  A slow coordinator stays the coordinator
- * for about a minute, until a checkpoint makes its log lag.  At a slow broker, an errand needs
- * several commits in a row, and a checkpoint may come between them, so the bound is ten syncs. */
-static void
-expect_slow_syncs_to_be_tolerated(uint32_t slow)
+SCENARIO(work_goes_on_if_one_broker_hangs_and_the_coordinator_is_far_behind)
+{
+    start_with_duties(3);
+    make_ill(B, HANGING);
+    make_ill(C, BEHIND);
+    expect_work_to_go_on_at(A);
+}
+
+/* A worker at a broker that is behind keeps its jobs, because that broker can record results. */
+SCENARIO(leases_end_on_time_at_a_broker_that_is_behind)
 {
     start_with_duties(2);
+    expect_http(200, B, "POST /groups/g?topic=job&lease=40s&retry=0s", "");
+    expect_http(201, B, "POST /topics/job", "finished");
+    const char *id = member_of(http_begin(B, "POST /groups/g/take?wait=5", ""), "messages.0.id");
+    expect_http(201, B, "POST /topics/job", "abandoned");
+    expect_http(200, B, "POST /groups/g/take?wait=5", "");
+    make_ill(B, BEHIND);
+    struct request *take = http_begin(A, "POST /groups/g/take?wait=60&limit=2", "");
+    world_run_for(DUTIES_RESUME_MS);
+    expect_that(machine_is_coordinator(A) && !is_answered(take));
+    expect_http(200, B, text_of("POST /groups/g/done?id=%s", id), "");
+    expect_within(12000, is_answered(take));
+    expect_text(member_of(take, "messages.0.body"), "abandoned");
+    expect_text(member_of(take, "messages.1.body"), "");
+}
+
+/* A broker that is merely slow keeps its work, also during a checkpoint.  An errand needs two
+ * commits, each of which may wait for another one, and a checkpoint adds three syncs.  So it takes
+ * a little more than seven. */
+static void
+expect_slow_syncs_to_change_nothing(uint32_t slow)
+{
+    start_with_duties(2);
+    const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
     disk_set_slow(slow, 5000, 0);
-    duties_set_bound(10 * 5000);
+    duties_set_bound(8 * 5000);
     for (uint32_t second = 0; second < 120; second++) {
         world_run_for(1000);
         hang_up(expect_http(200, slow, "GET /readyz", ""));
-        expect_that(second >= 45 || (machine_is_coordinator(B) && !machine_is_coordinator(A)));
+        expect_that(machine_is_coordinator(B) && !machine_is_coordinator(A));
     }
     expect_http(201, slow, "POST /topics/t", "1");
+    expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
     expect_that(duties_judge() >= 8);
 }
 
-SCENARIO(syncs_of_5_s_at_the_coordinator_are_tolerated)
+SCENARIO(syncs_of_5_s_at_the_coordinator_change_nothing)
 {
-    expect_slow_syncs_to_be_tolerated(B);
+    expect_slow_syncs_to_change_nothing(B);
 }
 
-SCENARIO(syncs_of_5_s_at_the_other_broker_are_tolerated)
+SCENARIO(syncs_of_5_s_at_the_other_broker_change_nothing)
 {
-    expect_slow_syncs_to_be_tolerated(A);
+    expect_slow_syncs_to_change_nothing(A);
 }
 
 /* ---- requests that need a hanging disk ---- */
