@@ -282,9 +282,11 @@ report_changes(struct broker *b)
     if (b->said_goodbye || !report_is_due(&b->report, b->now))
         return; /* after our goodbye the peers close their links, which is not worth logging */
     review_lag(b);
-    const struct report_view view = {.roster   = &b->roster,
-                                     .silent   = find_silent_members(b),
-                                     .accepted = bully_token(&b->bully),
-                                     .is_led   = bully_has_coordinator(&b->bully)};
+    struct report_view view = {.roster   = &b->roster,
+                               .silent   = find_silent_members(b),
+                               .accepted = bully_token(&b->bully),
+                               .is_led   = bully_has_coordinator(&b->bully)};
+    for (uint32_t rest = roster_linked(&b->roster); rest != 0; rest &= rest - 1)
+        view.illness[__builtin_ctz(rest)] = broker_illness(b, (uint8_t)__builtin_ctz(rest));
     report_turn(&b->report, &view, b->now);
 }

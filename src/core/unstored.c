@@ -49,7 +49,7 @@ unstored_count(struct broker *b, uint32_t count)
     if (!b->unstored.is_logged)
         tracef(TRACE_WARN,
                "QoS 0 messages are delivered without being stored, until the disk takes "
-               "them again; free some space, or check the disk");
+               "them again; check whether it is full, fails or hangs");
     b->unstored.is_logged = true;
     b->unstored.count += count;
 }

@@ -14,8 +14,8 @@
 #include <stdint.h>
 
 #define BLINDNESS_FULL_DISK                                                                        \
-    "readings are lost while the disk is full or fails, and the alarm cannot judge those that "    \
-    "are refused: free some space"
+    "readings are lost while the disk is full, fails or hangs, and the alarm cannot judge "        \
+    "those that are refused: check the disk"
 
 struct automaton;
 

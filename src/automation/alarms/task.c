@@ -439,7 +439,7 @@ find_obstacle(const struct section_task *t)
                "wrong users: upgrade that broker";
     if (!is_alarm && t->phase == PHASE_WAITING &&
         !server_services(t->server)->can_store(t->server) && t->refusal != ERR_OK)
-        return "the disk is full or fails, so its messages cannot be stored: free some space";
+        return "the disk is full, fails or hangs, so its messages cannot be stored: check the disk";
     return NULL;
 }
 

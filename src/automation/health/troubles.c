@@ -156,10 +156,10 @@ check_members(struct troubles *t, const struct cluster_view *view)
                        "network and its disk.",
                        name);
         else if (!m->self && !m->able)
-            note_fault(
-                t, make_subject(BROKERS, name, "gone"), OUTAGE_S,
-                "The broker %s cannot serve: its disk is full, fails or hangs, or it is not ready.",
-                name);
+            note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S, "The broker %s %s.", name,
+                       m->illness == ILLNESS_NO_STORE
+                           ? "cannot store: its disk is full, fails or hangs"
+                           : "cannot serve: see 'hearsay status' there");
     }
 }
 

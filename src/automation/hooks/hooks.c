@@ -168,7 +168,8 @@ find_obstacle(const struct hook *h, const struct group *g)
     if (!server_services(s)->can_store(s))
         return s->engine != &engine_embedded
                    ? "the NATS servers cannot store its progress: see 'hearsay status'"
-                   : "the disk is full or fails, so its progress cannot be stored: free some space";
+                   : "the disk is full, fails or hangs, so its progress cannot be stored: check "
+                     "the disk";
     return NULL;
 }
 

@@ -83,7 +83,8 @@ reply_to_change(struct conn *c, struct http_conn *h, enum err e)
          "a mute of more topics covers this one: end that mute instead"},
         {ERR_UNAVAILABLE, 503, "not_ready",
          "the broker has not caught up yet: try again in a moment"},
-        {ERR_FULL, 507, "disk_full", "the disk is full: free some space, or ask another broker"},
+        {ERR_FULL, 507, "disk_full",
+         "the disk is full, fails or hangs: check it, or ask another broker"},
     };
     if (e == ERR_REFUSED) {
         http_reply_problem(c, h, 409, "older_broker",

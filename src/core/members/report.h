@@ -14,11 +14,14 @@
  * A new state is logged only after it has lasted for the member's settle time.  That time starts at
  * REPORT_SETTLE_MS and doubles with each line, up to REPORT_SETTLE_MAX_MS.  It is reset when the
  * member has stayed in the same state for REPORT_STEADY_MS.  So a member that keeps coming and
- * going causes at most a line a minute in the long run, and a brief loss of a link causes none. */
+ * going causes at most a line a minute in the long run, and a brief loss of a link causes none.
+ *
+ * The illness of a linked member is logged at most once a minute, and then its recovery. */
 #ifndef CORE_MEMBERS_REPORT_H
 #define CORE_MEMBERS_REPORT_H
 
 #include "core/members/roster.h"
+#include "core/types/types_request.h"
 
 enum {
     REPORT_LOOK_MS       = 1000,
@@ -47,7 +50,9 @@ struct report_member {
     enum report_state logged, now; /* the state that was logged last, and the current one */
     struct mono       since;       /* as `seen`, but for GONE, when the member was last heard */
     struct mono       seen;        /* when this module first saw the current state */
-    struct mono       gone; /* start of the absence (GONE, REACHED or STOPPED) that was logged */
+    struct mono       gone;    /* start of the absence (GONE, REACHED or STOPPED) that was logged */
+    enum illness      illness; /* the one that was logged last */
+    struct mono       next_illness_at;
     uint32_t          settle_ms;
     bool              is_met;    /* it has been logged as linked or reached before */
     bool              is_silent; /* its link was lost because no data arrived */
@@ -68,6 +73,7 @@ struct report_view {
     uint32_t     silent;
     struct token accepted; /* the token of the coordinator that this broker accepts */
     bool         is_led;   /* the holder of that token is reachable */
+    enum illness illness[MEMBERS_MAX];
 };
 
 /* Initialises *r, with the first check due at once.  `now` counts as the start of the process.  The

@@ -266,6 +266,28 @@ a_new_coordinator_is_told(void **state)
     trace_set_sink(NULL, NULL);
 }
 
+/* Broken when the log hides a member's illness or recovery, or a nearly full disk floods it. */
+static void
+an_illness_is_told_once_a_minute(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk(&d);
+    link_up(&d, B);
+    seconds(&d, 60, 1, 1);
+    d.said[0] = '\0';
+    for (int i = 0; i < 20; i++) {
+        d.view.illness[B] = i % 2 == 0 ? ILLNESS_NO_STORE : ILLNESS_NONE;
+        seconds(&d, 2, 1, 1);
+    }
+    d.view.illness[B] = ILLNESS_BEHIND;
+    seconds(&d, 200, 1, 1);
+    assert_said(&d, "member b:3001 cannot store: its disk is full, fails or hangs\n"
+                    "member b:3001 is healthy again\n"
+                    "member b:3001 is behind: check its network and its disk\n");
+    trace_set_sink(NULL, NULL);
+}
+
 int
 main(void)
 {
@@ -276,6 +298,7 @@ main(void)
         cmocka_unit_test(a_dead_member_is_reached_by_nobody),
         cmocka_unit_test(a_goodbye_is_no_loss),
         cmocka_unit_test(who_comes_and_goes_is_told_ever_less),
+        cmocka_unit_test(an_illness_is_told_once_a_minute),
         cmocka_unit_test(a_new_coordinator_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

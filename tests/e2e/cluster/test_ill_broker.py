@@ -211,6 +211,11 @@ def test_every_duty_outlasts_every_illness(cluster, illness, role):
     wait_for(lambda: groups.show(pair.well)["leased"] == 0, what="the end of all leases")
     wait_for(pair.has_own_alarm, 60, "the broker's own alarm")
     assert not pair.wrong_views(HEALTH[illness]) and pair.runs_sections(pair.well)
+    if HEALTH[illness] == "cannot store":
+        cause = f"{pair.address} cannot store: its disk"
+        assert cause in pair.well.stderr() and any(cause in post for post in pair.phone.accepted())
+    if illness == "hanging":
+        assert "free some" not in pair.ill.stderr() + json.dumps(reports(pair.ill))
 
     cure()
     pair.wait_until_well()
