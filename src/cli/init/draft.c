@@ -140,6 +140,22 @@ draft_is_own_option(const struct draft_line *l)
     return r && r->scope != COPIED;
 }
 
+void
+draft_drop_own_comments(struct draft *d)
+{
+    for (struct draft_line *l = d->first; l; l = l->next) {
+        if (!l->text || l->name[0] != '\0')
+            continue;
+        struct draft uncommented = {0};
+        draft_append(&uncommented, str_of(l->text + strspn(l->text, "#; \t")));
+        const struct draft_line *option = uncommented.first;
+        if (option && draft_is_own_option(option) && config_row_named(option->name)->scope == OWN &&
+            option->value[0] != '\0')
+            draft_change(d, l, NULL);
+        draft_fini(&uncommented);
+    }
+}
+
 bool
 draft_names_file(const struct draft_line *l)
 {

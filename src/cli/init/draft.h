@@ -59,6 +59,8 @@ bool draft_is_listener_address(const struct draft_line *l);
 bool draft_is_of_own_listener(const struct draft_line *l);
 /* Returns true for an option that belongs to one broker, according to config.def. */
 bool draft_is_own_option(const struct draft_line *l);
+/* Removes comments such as "# heartbeat-url = URL", which might be enabled at the wrong broker. */
+void draft_drop_own_comments(struct draft *d);
 /* Returns true if the value is the path of a file that goes along with a copy of the options. */
 bool draft_names_file(const struct draft_line *l);
 /* A NULL value removes the line. */

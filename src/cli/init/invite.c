@@ -306,6 +306,7 @@ rewrite_options(struct invite *v)
              strcasecmp(l->value, draft_format_address(d, v->guest)) == 0))
             draft_change(d, l, NULL);
     }
+    draft_drop_own_comments(d);
     if (bind[0] != '\0' && bind[strspn(bind, "0.:")] == '\0')
         draft_set(d, "bind", bind);
     if (log_file[0] != '\0')

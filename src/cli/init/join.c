@@ -89,6 +89,7 @@ read_input(const struct place *p, struct buf *text)
 static void
 drop_foreign_options(struct join *j)
 {
+    draft_drop_own_comments(&j->draft);
     for (struct draft_line *l = j->draft.first; l; l = l->next)
         if (draft_is_own_option(l) && config_row_named(l->name)->scope == OWN) {
             place_say(&j->place,

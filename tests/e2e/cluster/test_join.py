@@ -248,6 +248,7 @@ def test_each_broker_keeps_its_own_options(tmp_path):
     first, second = tmp_path / "hearsay.conf", tmp_path / "second/hearsay.conf"
     (tmp_path / "first.csv").write_text("localhost,3000\n")
     first.write_text("bind = 0.0.0.0\nlog-file = first.log\npeers = first.csv\nretention = 1y\n"
+                     "# heartbeat-url = http://localhost:9/first\n;HEARTBEAT_URL=http://localhost:9/first\n"
                      '[topic "a"]\nstore = no\n[broker]\nHEARTBEAT_URL = http://localhost:9/first\n')
     done = ok("invite", "localhost:3100", cwd=tmp_path)
     assert b"first" not in base64.b64decode(done.stdout[len(BEGIN):-len(END)]) and "leaves out heartbeat-url" in done.stderr
