@@ -140,7 +140,9 @@ void mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r
 /* The key prefix of the records of wills. */
 #define MQTT_WILLS "mqtt-will/"
 
-/* Called with each will record that this broker wrote.  If no restored session has that
+/* Has this broker written the record, or a peer on its behalf? */
+bool mqtt_server_is_own_will(const struct mqtt_server *mqtt, const struct record *r);
+/* Called with each will record of this broker.  If no restored session has that
  * will, the broker later resolves it from the record.  In the same pass, the server gives the
  * records of other brokers to mqtt_server_on_will_record().  Afterwards it gives the records of
  * shares to mqtt_server_on_share_record(). */

@@ -507,7 +507,7 @@ static void
 recall_will(void *ctx, const struct record *r)
 {
     struct server *s = ctx;
-    if (str_eq(r->origin, broker_origin(s->embedded->broker)))
+    if (mqtt_server_is_own_will(s->mqtt, r))
         mqtt_server_restore_will_record(s->mqtt, r);
     else
         mqtt_server_on_will_record(s->mqtt, r, STR(""));

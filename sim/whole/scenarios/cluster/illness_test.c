@@ -181,6 +181,87 @@ SCENARIO(syncs_of_5_s_at_the_other_broker_change_nothing)
     expect_slow_syncs_to_change_nothing(A);
 }
 
+/* ---- clients that come and go during the illness ---- */
+
+static struct actor *
+connect_with_will(const char *name)
+{
+    return connects(B, "client=%s clean=1 will_topic=gone will_payload=%s will_qos=1", name, name);
+}
+
+/* Only the clients "early" and "late" stay connected.  "early" arrives before B knows of its
+ * illness. */
+static void
+change_clients_at_ill_broker(enum illness illness)
+{
+    broker_count = 2;
+    start_cluster(2);
+    struct actor *first = connect_with_will("first"), *second = connect_with_will("second");
+    world_run_for(5000);
+    make_ill(B, illness);
+    sends(first, "DISCONNECT");
+    struct actor *guest = connect_with_will("guest");
+    connect_with_will("early");
+    world_run_for(20000);
+    struct actor *dropped = connect_with_will("dropped");
+    world_run_for(20000);
+    sends(second, "DISCONNECT");
+    sends(guest, "DISCONNECT");
+    resets(dropped);
+    connect_with_will("late");
+    world_run_for(1500);
+}
+
+static void
+expect_wills(const char *names)
+{
+    world_run_for(DUTIES_RESUME_MS);
+    expect_text(sorted(stored(A, "gone")), names);
+}
+
+#define WILL_SCENARIOS(name, illness)                                                              \
+    SCENARIO(wills_are_right_if_a_broker_dies_of_##name)                                           \
+    {                                                                                              \
+        change_clients_at_ill_broker(illness);                                                     \
+        make_ill(B, DEAD);                                                                         \
+        expect_wills("dropped early late");                                                        \
+        cure_all();                                                                                \
+        expect_wills("dropped early late");                                                        \
+    }                                                                                              \
+    SCENARIO(wills_are_right_if_a_broker_restarts_after_##name)                                    \
+    {                                                                                              \
+        change_clients_at_ill_broker(illness);                                                     \
+        make_ill(B, DEAD);                                                                         \
+        cure_all();                                                                                \
+        expect_wills("dropped early late");                                                        \
+    }                                                                                              \
+    SCENARIO(wills_are_right_if_a_broker_recovers_from_##name)                                     \
+    {                                                                                              \
+        change_clients_at_ill_broker(illness);                                                     \
+        cure_all();                                                                                \
+        world_run_for(RETURN_MS);                                                                  \
+        expect_wills("dropped");                                                                   \
+        make_ill(B, DEAD);                                                                         \
+        expect_wills("dropped early late");                                                        \
+    }
+
+WILL_SCENARIOS(a_full_disk, FULL)
+WILL_SCENARIOS(a_read_only_disk, READ_ONLY)
+WILL_SCENARIOS(a_hanging_disk, HANGING)
+
+SCENARIO(wills_are_right_if_a_broker_dies_before_its_disk_timeout)
+{
+    start_cluster(2);
+    struct actor *first = connect_with_will("first");
+    world_run_for(5000);
+    make_ill(B, HANGING);
+    sends(first, "DISCONNECT");
+    connect_with_will("early");
+    world_run_for(5000);
+    make_ill(B, DEAD);
+    expect_wills("early");
+}
+
 /* ---- requests that need a hanging disk ---- */
 
 SCENARIO(a_connack_does_not_wait_for_a_hanging_disk)

@@ -1,18 +1,49 @@
 #include "front/mqtt/wills/proxy.h"
 
 #include "base/hash.h"
+#include "base/mem.h"
 #include "codec/wire.h"
 #include "core/types/types_frame.h"
+#include "front/mqtt/cluster/records.h"
 #include "front/mqtt/image/parts.h"
 #include "front/mqtt/wills/rank.h"
+#include "front/mqtt/wills/wills.h"
+#include "front/releases.h"
 #include "front/render.h"
 
 #include <string.h>
 
-enum frame_type { TYPE_REQUEST = 1, TYPE_STORED };
+enum frame_type { TYPE_REQUEST = 1, TYPE_STORED, TYPE_RECORDS, TYPE_RECORDS_STORED };
 
 /* Beyond these limits, requests and answers wait for the next repeat. */
 enum { REQUEST_BYTES_AT_ONCE = 64 << 10, ANSWER_BYTES_MAX = 1 << 20 };
+enum {
+    CHANGE_BYTES_MAX = 8 << 20, /* further changes wait for the broker's own disk */
+    OVERDUE_TICKS    = 3,
+    COMMIT_POLL_MS   = 100,
+};
+
+struct change {
+    uint64_t client, id;
+};
+
+struct proxy_state {
+    /* Each struct change that may not be stored.  Positions count all bytes since the start. */
+    struct buf changes;
+    uint64_t   first_at;
+    /* The changes before `published_at` are stored once that many own publishes are answered. */
+    uint64_t published_at, publish_count;
+    uint32_t waited_ticks;
+
+    /* As a proxy, the broker writes the records of one frame at a time. */
+    struct buf answers; /* each struct answer that is yet to be sent */
+    struct {
+        struct addr from;
+        uint64_t    end_at; /* the sender's position; 0: there is no job */
+        struct buf  rest;
+        uint64_t    lost_before, publish_count;
+    } job;
+};
 
 struct answer {
     struct addr to;
@@ -20,19 +51,165 @@ struct answer {
 };
 
 static void
-begin_frame(struct buf *frame, enum frame_type type, uint64_t rank)
+begin_frame(struct buf *frame, enum frame_type type, uint64_t rank_or_position)
 {
     buf_reset(frame);
     render(frame, STR(MQTT_WILL_FRAME));
     mqtt_field_put(frame, type);
-    mqtt_field_put(frame, rank);
+    mqtt_field_put(frame, rank_or_position);
 }
+
+struct proxy_state *
+will_proxy_new(void)
+{
+    return mem_new(sizeof(struct proxy_state));
+}
+
+void
+will_proxy_free(struct proxy_state *p)
+{
+    buf_fini(&p->changes);
+    buf_fini(&p->answers);
+    buf_fini(&p->job.rest);
+    mem_free(p);
+}
+
+/* ---- records, at the ill broker ---- */
+
+void
+will_proxy_note_change(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
+{
+    const struct change change = {client, id};
+    if (!mqtt->claims && mqtt->states->proxy->changes.n < CHANGE_BYTES_MAX)
+        render(&mqtt->states->proxy->changes,
+               (struct str){(const uint8_t *)&change, sizeof change});
+}
+
+static void
+forget_changes(struct proxy_state *p, uint64_t end_at)
+{
+    if (end_at <= p->first_at || end_at - p->first_at > p->changes.n ||
+        end_at % sizeof(struct change) != 0)
+        return;
+    buf_consume(&p->changes, (size_t)(end_at - p->first_at));
+    p->first_at = end_at;
+    if (p->changes.n == 0)
+        buf_clear_free(&p->changes);
+}
+
+/* The record of a last word stays until the will itself is stored. */
+static void
+put_change(struct mqtt_server *mqtt, struct buf *out, struct change change)
+{
+    struct mqtt_session    *s         = mqtt_session_find_by_hash(mqtt, change.client);
+    const struct last_word *w         = mqtt_state_find_word(mqtt, change.client);
+    bool                    is_wanted = s && s->will && s->will_id == change.id &&
+                     (s->has_will_record || !list_is_empty(&s->will_link));
+    struct str body = is_wanted ? mqtt_will_encode(s, true) : STR("");
+    if (body.n > GROUP_FRAME_BYTES_MAX - 2 * REQUEST_BYTES_AT_ONCE ||
+        (w && (w->record_id == change.id || w->held_id == change.id)))
+        return;
+    if (is_wanted)
+        s->has_will_record = true;
+    mqtt_field_put(out, change.client);
+    mqtt_field_put(out, change.id);
+    mqtt_field_put_text(out, body);
+}
+
+static void
+send_changes(struct mqtt_server *mqtt, const struct addr *to)
+{
+    const struct proxy_state *p       = mqtt->states->proxy;
+    struct buf                records = {0}, frame = {0};
+    size_t                    at = 0;
+    for (struct change c; at < p->changes.n && records.n < REQUEST_BYTES_AT_ONCE; at += sizeof c) {
+        memcpy(&c, buf_str(&p->changes).p + at, sizeof c);
+        put_change(mqtt, &records, c);
+    }
+    begin_frame(&frame, TYPE_RECORDS, p->first_at + at);
+    render(&frame, buf_str(&records));
+    server_send_share_frame(mqtt->server, to, buf_str(&frame));
+    buf_fini(&records);
+    buf_fini(&frame);
+}
+
+void
+will_proxy_tick(struct mqtt_server *mqtt)
+{
+    struct proxy_state        *p   = mqtt->states->proxy;
+    const struct own_publishes own = server_own_publishes(mqtt->server);
+    struct cluster_view        view;
+    if (p->changes.n == 0)
+        return;
+    server_cluster(mqtt->server, &view);
+    if (view.disk_works && own.answered >= p->publish_count) {
+        forget_changes(p, p->published_at);
+        if (list_is_empty(&mqtt->wills->due) && mqtt->records->deletions.n == 0)
+            p->published_at = p->first_at + p->changes.n;
+        p->publish_count = own.taken;
+        p->waited_ticks  = 0;
+        return;
+    }
+    if ((view.disk_works && ++p->waited_ticks < OVERDUE_TICKS) || !mqtt_wills_are_current(mqtt) ||
+        server_find_known_older_member(mqtt->server, RELEASE_0_5_0))
+        return;
+    /* The coordinator comes first, so that a will cannot overtake its record. */
+    const struct cluster_member *peer = NULL;
+    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++)
+        if (!m->self && m->reachable && m->able && (!peer || m->coordinator))
+            peer = m;
+    if (peer)
+        send_changes(mqtt, &peer->addr);
+}
+
+/* ---- records, at the proxy ---- */
+
+static void
+on_records(struct mqtt_server *mqtt, const struct addr *from, uint64_t end_at, struct str text)
+{
+    struct proxy_state *p = mqtt->states->proxy;
+    if (p->job.end_at != 0 || end_at == 0 || !server_may_promise(mqtt->server))
+        return;
+    p->job.from        = *from;
+    p->job.end_at      = end_at;
+    p->job.lost_before = server_own_publishes(mqtt->server).lost;
+    render(&p->job.rest, text);
+    mqtt_timer_within(mqtt->server, &mqtt->states->timer, 0);
+}
+
+/* A job that fails gets no answer, and the sender repeats it with the state of that time. */
+static void
+continue_job(struct mqtt_server *mqtt, struct proxy_state *p)
+{
+    for (struct str rest = buf_str(&p->job.rest); rest.n > 0 && p->job.end_at != 0;) {
+        uint64_t client = mqtt_field_get(&rest), id = mqtt_field_get(&rest);
+        if (id == 0 || !mqtt_wills_put_record(mqtt, client, id, mqtt_field_get_text(&rest)))
+            p->job.end_at = 0;
+        p->job.publish_count = server_own_publishes(mqtt->server).taken;
+    }
+    buf_clear_free(&p->job.rest);
+    const struct own_publishes own = server_own_publishes(mqtt->server);
+    if (own.answered < p->job.publish_count) {
+        mqtt_timer_within(mqtt->server, &mqtt->states->timer, COMMIT_POLL_MS);
+        return;
+    }
+    struct buf frame = {0};
+    begin_frame(&frame, TYPE_RECORDS_STORED, p->job.end_at);
+    if (p->job.end_at != 0 && own.lost == p->job.lost_before)
+        server_send_share_frame(mqtt->server, &p->job.from, buf_str(&frame));
+    buf_fini(&frame);
+    p->job.end_at = 0;
+}
+
+/* ---- wills ---- */
 
 struct will_proxy
 will_proxy_begin(struct mqtt_server *mqtt)
 {
-    struct buf         *answers = &mqtt->states->proxy_answers, frame = {0};
+    struct buf         *answers = &mqtt->states->proxy->answers, frame = {0};
     struct cluster_view view;
+    if (mqtt->states->proxy->job.end_at != 0)
+        continue_job(mqtt, mqtt->states->proxy);
     for (struct answer a; answers->n > 0; buf_consume(answers, sizeof a)) {
         memcpy(&a, buf_str(answers).p, sizeof a);
         begin_frame(&frame, TYPE_STORED, a.rank);
@@ -77,19 +254,23 @@ on_request(struct mqtt_server *mqtt, const struct addr *from, uint64_t rank, str
         !mqtt_state_adopt_will(mqtt, client, &will, record_id))
         return;
     const struct answer a = {*from, hash64(client), rank};
-    if (mqtt->states->proxy_answers.n < ANSWER_BYTES_MAX)
-        render(&mqtt->states->proxy_answers, (struct str){(const uint8_t *)&a, sizeof a});
+    if (mqtt->states->proxy->answers.n < ANSWER_BYTES_MAX)
+        render(&mqtt->states->proxy->answers, (struct str){(const uint8_t *)&a, sizeof a});
     mqtt_timer_within(mqtt->server, &mqtt->states->timer, 0);
 }
 
 void
 mqtt_server_on_will_frame(struct mqtt_server *mqtt, const struct addr *from, struct str text)
 {
-    text          = str_cut(text, STR(MQTT_WILL_FRAME).n, text.n);
-    uint64_t type = mqtt_field_get(&text);
-    uint64_t rank = mqtt_field_get(&text);
+    text                      = str_cut(text, STR(MQTT_WILL_FRAME).n, text.n);
+    uint64_t type             = mqtt_field_get(&text);
+    uint64_t rank_or_position = mqtt_field_get(&text);
     if (type == TYPE_REQUEST)
-        on_request(mqtt, from, rank, text);
+        on_request(mqtt, from, rank_or_position, text);
     else if (type == TYPE_STORED)
-        mqtt_state_on_will_adopted(mqtt, mqtt_field_get(&text), rank);
+        mqtt_state_on_will_adopted(mqtt, mqtt_field_get(&text), rank_or_position);
+    else if (type == TYPE_RECORDS)
+        on_records(mqtt, from, rank_or_position, text);
+    else if (type == TYPE_RECORDS_STORED)
+        forget_changes(mqtt->states->proxy, rank_or_position);
 }

@@ -689,6 +689,7 @@ mqtt_states_init(struct mqtt_server *mqtt)
     list_init(&all->due);
     list_init(&all->kept);
     list_init(&all->storing);
+    all->proxy = will_proxy_new();
     all->timer = (struct loop_timer){.fire = repair_due, .ctx = mqtt};
 }
 
@@ -706,5 +707,5 @@ mqtt_states_fini(struct mqtt_server *mqtt)
     map_fini(&mqtt->states->words);
     map_fini(&mqtt->states->by_topic);
     buf_fini(&mqtt->states->rows);
-    buf_fini(&mqtt->states->proxy_answers);
+    will_proxy_free(mqtt->states->proxy);
 }

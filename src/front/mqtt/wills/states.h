@@ -41,18 +41,18 @@ enum word_state {
 };
 
 struct mqtt_states {
-    struct map        by_key;        /* each struct device_state, by its client and topic */
-    struct map        words;         /* each struct last_word, by its client */
-    struct map        by_topic;      /* the device with the latest retained state, by its topic */
-    struct list       recent, kept;  /* the devices, by the time of their last message */
-    struct list       due;           /* the devices that may need a repair */
-    struct list       storing;       /* the devices whose repairs or wills are not on disk yet */
-    struct buf        rows;          /* changes of rows that wait for the next batch of messages */
-    struct buf        proxy_answers; /* those that proxy.c has yet to send */
-    size_t            bytes;         /* the size of all devices and words */
-    uint32_t          reads;         /* running reads of the log */
-    struct mono       incomplete_at; /* the last time at which some broker was unreachable */
-    struct loop_timer timer;
+    struct map          by_key;       /* each struct device_state, by its client and topic */
+    struct map          words;        /* each struct last_word, by its client */
+    struct map          by_topic;     /* the device with the latest retained state, by its topic */
+    struct list         recent, kept; /* the devices, by the time of their last message */
+    struct list         due;          /* the devices that may need a repair */
+    struct list         storing;      /* the devices whose repairs or wills are not on disk yet */
+    struct buf          rows;         /* changes of rows that wait for the next batch of messages */
+    struct proxy_state *proxy;        /* see proxy.h */
+    size_t              bytes;        /* the size of all devices and words */
+    uint32_t            reads;        /* running reads of the log */
+    struct mono         incomplete_at; /* the last time at which some broker was unreachable */
+    struct loop_timer   timer;
 };
 
 /* Initialises mqtt->states, which must be zeroed. */

@@ -1,5 +1,6 @@
 #include "front/mqtt/wills/wills.h"
 
+#include "base/digits.h"
 #include "base/mem.h"
 #include "codec/base64.h"
 #include "codec/json.h"
@@ -8,6 +9,7 @@
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/wills/births.h"
+#include "front/mqtt/wills/proxy.h"
 #include "front/mqtt/wills/rank.h"
 #include "front/mqtt/wills/states.h"
 #include "front/mqtt/wills/will.h"
@@ -30,6 +32,8 @@ enum {
 
 /* The body of a record begins with this text and the rank, so the rank is found without parsing. */
 #define RANK_MEMBER "{\"rank\":\""
+/* In a record that a proxy has written, this text and the client's broker follow the rank. */
+#define HOME_MEMBER "\",\"at\":\""
 
 /* ---- records ---- */
 
@@ -48,6 +52,23 @@ read_rank(const struct record *r)
                : 0;
 }
 
+/* Returns the origin of the client's broker. */
+static struct str
+read_home(const struct record *r)
+{
+    struct str rest = str_cut(r->body, STR(RANK_MEMBER).n + DIGITS_HEX64, r->body.n);
+    if (read_rank(r) == 0 || !str_starts(rest, STR(HOME_MEMBER)))
+        return r->origin;
+    rest = str_cut(rest, STR(HOME_MEMBER).n, rest.n);
+    return str_cut(rest, 0, str_index(rest, '"'));
+}
+
+bool
+mqtt_server_is_own_will(const struct mqtt_server *mqtt, const struct record *r)
+{
+    return str_eq(read_home(r), server_origin(mqtt->server));
+}
+
 /* Returns the local session whose current will has the record with this key, or NULL. */
 static struct mqtt_session *
 find_session_of_will(const struct mqtt_server *mqtt, struct str key)
@@ -57,17 +78,25 @@ find_session_of_will(const struct mqtt_server *mqtt, struct str key)
     return s && s->will && s->will_id == id ? s : NULL;
 }
 
-/* Returns false if the log cannot take the record now. */
+/* Returns true if a session or a last word here holds the record's will. */
 static bool
-publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
+is_held_here(const struct mqtt_server *mqtt, const struct record *r)
 {
-    struct buf         *line = &mqtt->text, *body = &mqtt->payload;
-    struct stored_will *w = s->will;
-    buf_reset(line);
+    const struct last_word *w = mqtt_state_find_word(mqtt, mqtt_key_client(r->key));
+    return find_session_of_will(mqtt, r->key) ||
+           (w && w->record_id != 0 && w->record_id == mqtt_key_id(r->key));
+}
+
+struct str
+mqtt_will_encode(const struct mqtt_session *s, bool is_for_proxy)
+{
+    struct buf               *body = &server_mqtt(s->server)->payload;
+    const struct stored_will *w    = s->will;
     buf_reset(body);
-    write_line(line, s->hash, s->will_id);
-    buf_sayf(body, RANK_MEMBER "%016" PRIx64 "\",\"by\":\"%" PRIu64, w->rank,
-             server_nonce(mqtt->server));
+    buf_sayf(body, RANK_MEMBER "%016" PRIx64, w->rank);
+    if (is_for_proxy)
+        buf_sayf(body, HOME_MEMBER "%.*s", STR_ARG(server_origin(s->server)));
+    buf_sayf(body, "\",\"by\":\"%" PRIu64, server_nonce(s->server));
     render(body, STR("\""));
     render_string(body, "client", s->client);
     render_string(body, "topic", w->topic);
@@ -77,7 +106,23 @@ publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
     render(body, STR(",\"body\":\""));
     CHECK(base64_encode(body, w->body) == ERR_OK);
     render(body, STR("\"}"));
-    if (!mqtt_records_publish(mqtt, buf_str(line), buf_str(body)))
+    return buf_str(body);
+}
+
+bool
+mqtt_wills_put_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id, struct str body)
+{
+    buf_reset(&mqtt->text);
+    write_line(&mqtt->text, client, id);
+    return mqtt_records_publish(mqtt, buf_str(&mqtt->text), body);
+}
+
+/* Returns false if the log cannot take the record now. */
+static bool
+publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
+{
+    struct stored_will *w = s->will;
+    if (!mqtt_wills_put_record(mqtt, s->hash, s->will_id, mqtt_will_encode(s, false)))
         return false;
     list_remove(&s->will_link);
     s->has_will_record      = true;
@@ -95,8 +140,10 @@ mqtt_will_replicate(struct mqtt_session *s)
         return;
     if (s->will_id == 0)
         s->will_id = mqtt_random(mqtt) | 1;
-    if (list_is_empty(&s->will_link))
+    if (list_is_empty(&s->will_link)) {
         list_push_back(&mqtt->wills->due, &s->will_link);
+        will_proxy_note_change(mqtt, s->hash, s->will_id);
+    }
     mqtt_records_schedule(mqtt);
 }
 
@@ -117,6 +164,7 @@ mqtt_wills_delete_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id,
     if (is_sent)
         render(&mqtt->records->deletions, STR(WILL_SENT_LINE));
     mqtt_records_remember_deletion(mqtt, client, id);
+    will_proxy_note_change(mqtt, client, id);
     mqtt_records_schedule(mqtt);
 }
 
@@ -325,7 +373,7 @@ void
 mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, struct str headers)
 {
     struct str second_line = str_cut(headers, str_index(headers, '\n') + 1, headers.n);
-    bool       is_own      = str_eq(r->origin, server_origin(mqtt->server));
+    bool       is_own      = mqtt_server_is_own_will(mqtt, r);
     uint64_t   client      = mqtt_key_client(r->key);
     if (r->body.n == 0) {
         on_deletion(mqtt, r, str_eq(second_line, STR(WILL_SENT_LINE)));
@@ -345,6 +393,9 @@ mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, str
                 mqtt_birth_compare(s, f.will.rank);
             mqtt_state_on_connection(mqtt, client, f.will.topic, f.will.rank);
         }
+    } else if (is_own && !str_eq(r->origin, read_home(r)) && !is_held_here(mqtt, r)) {
+        /* The proxy's record may be newer than this broker's deletion. */
+        mqtt_wills_delete_record(mqtt, client, mqtt_key_id(r->key), false);
     }
     mem_free(f.room);
 }
@@ -379,15 +430,6 @@ send_from_record(struct mqtt_server *mqtt, const struct record *r, const struct 
     return e != ERR_BUSY;
 }
 
-/* Returns true if a session or a last word here holds the record's will. */
-static bool
-is_held_here(const struct mqtt_server *mqtt, const struct record *r)
-{
-    const struct last_word *w = mqtt_state_find_word(mqtt, mqtt_key_client(r->key));
-    return find_session_of_will(mqtt, r->key) ||
-           (w && w->record_id != 0 && w->record_id == mqtt_key_id(r->key));
-}
-
 /* Returns true if this broker holds the record's will, or has just sent or discarded it. */
 static bool
 is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
@@ -412,7 +454,7 @@ read_unresolved_will(const struct mqtt_server *mqtt, const struct record *r, str
 static bool
 has_successor(const struct mqtt_server *mqtt, const struct record *r, const struct parsed_will *f)
 {
-    uint64_t nonce = server_process_at(mqtt->server, r->origin);
+    uint64_t nonce = server_process_at(mqtt->server, read_home(r));
     return nonce != 0 && f->nonce != 0 && nonce != f->nonce;
 }
 
@@ -469,8 +511,8 @@ static bool
 is_due(struct mqtt_server *mqtt, const struct record *r, uint32_t delay_s)
 {
     uint64_t wait_ms = MQTT_RETURN_MS + delay_s * (uint64_t)MS_PER_S;
-    if (!str_eq(r->origin, server_origin(mqtt->server)))
-        return server_is_lost(mqtt->server, r->origin, wait_ms);
+    if (!mqtt_server_is_own_will(mqtt, r))
+        return server_is_lost(mqtt->server, read_home(r), wait_ms);
     uint64_t up_ms = mono_since(server_now(mqtt->server), server_facts(mqtt->server)->started);
     if (up_ms >= wait_ms)
         return true;
@@ -500,10 +542,10 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
     uint32_t left  = AT_ONCE;
     for (uint32_t i = 0; i < records->rows && left > 0; i++) {
         const struct record *r      = &records->row[i];
-        bool                 is_own = str_eq(r->origin, server_origin(mqtt->server));
+        bool                 is_own = mqtt_server_is_own_will(mqtt, r);
         struct parsed_will   f      = {0};
         if (is_own ? is_held_here(mqtt, r)
-                   : !leads || !server_is_lost(mqtt->server, r->origin, MQTT_RETURN_MS))
+                   : !leads || !server_is_lost(mqtt->server, read_home(r), MQTT_RETURN_MS))
             continue;
         bool is_resolved = !read_unresolved_will(mqtt, r, &f) || is_handled_here(mqtt, r);
         if (is_resolved || is_due(mqtt, r, f.will.delay_s)) {
@@ -534,6 +576,7 @@ find_missing_records(struct mqtt_server *mqtt, const struct record_set *records)
         write_line(line, s->hash, s->will_id);
         if (record_set_find(records, str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1)))
             continue;
+        will_proxy_note_change(mqtt, s->hash, s->will_id); /* a proxy may have written it */
         uint64_t count = s->will->record_publish_count;
         if (count > 0 && count <= server_own_publishes(mqtt->server).lost && !s->conn)
             mqtt_will_replicate(s);
@@ -617,6 +660,7 @@ mqtt_wills_tick(struct mqtt_server *mqtt)
         replicate_all(mqtt);
     w->had_others = has_others;
     watch_cluster(mqtt);
+    will_proxy_tick(mqtt);
     bool is_wanted = w->verify_s > 0 || w->has_orphans || (w->had_lost && w->led);
     if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
         start_scan(mqtt);

@@ -80,6 +80,10 @@ bool mqtt_will_flush_record(struct mqtt_session *s);
 void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
 /* Schedules the deletion of the record of the will with this id; `client` is the client's hash. */
 void mqtt_wills_delete_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id, bool is_sent);
+/* Returns the body of the record of s->will, in mqtt->payload. */
+struct str mqtt_will_encode(const struct mqtt_session *s, bool is_for_proxy);
+/* Publishes a will's record as mqtt_records_publish() does, and overwrites mqtt->text. */
+bool mqtt_wills_put_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id, struct str body);
 /* Returns a will as a state message.  The `rank` of a session's will is that of its births. */
 struct stored_will mqtt_will_message(const struct stored_will *will);
 
