@@ -300,6 +300,26 @@ overdue_readings_of_a_peer_replace_no_bare_row(void **state)
     site_close(restored);
 }
 
+/* Broken if a broker raised its alarm for lost readings, although a peer has them in its rows. */
+static void
+messages_that_a_peer_counted_long_ago_are_not_missed(void **state)
+{
+    (void)state;
+    struct site f[2], *peer = &f[1];
+    site_open(f, 30);
+    site_open(peer, 30);
+    count_point(peer, 1, START_MS, START_MS, 7);
+    vector_reset(&peer->st->cursor); /* the stream retires */
+    site_wait(peer, 42 * DAY_MS);
+    holes_add(f->st, (struct id_range){1, 1, 1});
+    f->st->state.skipped = 1;
+    site_fetch(f, f, 2, carry_faithfully, NULL);
+    assert_int_equal(statistics_status(f->st).hole_messages, 0);
+    assert_int_equal(statistics_status(f->st).missed, 0);
+    site_close(f);
+    site_close(peer);
+}
+
 /* Broken if a deleted point stayed in the row of the current hour, which a peer had sent because
  * its clock was ahead. */
 static void
@@ -351,6 +371,7 @@ main(void)
         cmocka_unit_test(a_complete_peer_corrects_a_bare_row_with_the_same_count),
         cmocka_unit_test(a_complete_peer_corrects_readings_that_are_overdue),
         cmocka_unit_test(overdue_readings_of_a_peer_replace_no_bare_row),
+        cmocka_unit_test(messages_that_a_peer_counted_long_ago_are_not_missed),
         cmocka_unit_test(a_deleted_point_leaves_the_row_of_an_open_hour),
         cmocka_unit_test(a_point_from_an_unset_clock_ages_from_its_arrival),
     };

@@ -8,6 +8,9 @@
 #include "history/store/keeper.h"
 
 enum { RANGES_MAX = 8192 }; /* besides one for each stream; beyond that, a set is coarsened */
+/* Up to this size, `seen` also keeps the streams whose readings have aged out.  A peer that finds a
+ * gap in one of them would otherwise report its messages as missed, although the rows have them. */
+enum { SEEN_RANGES_KEPT = 256 };
 
 static void
 bound_ranges(struct statistics *st)
@@ -120,6 +123,8 @@ holes_forget_old(struct statistics *st)
     if (keeper_number(st, BIND(st, IDS_FROM, INT64_MIN), NO_KEY) < first_day * HOURS_A_DAY)
         keeper_change(st, BIND(st, IDS_DROP, first_day * HOURS_A_DAY));
     memset(st->noted_ids, 0, sizeof st->noted_ids);
+    if (st->seen.count <= SEEN_RANGES_KEPT)
+        return;
     for (sqlite3_stmt *q = BIND(st, IDS_FROM, INT64_MIN); keeper_next(st, q);)
         ids_add(&kept, id_range_of_stream(keeper_id_range(q, 1).stream));
     for (uint32_t i = 0; i < st->cursor.count; i++)
