@@ -379,7 +379,8 @@ mqtt_records_flush_session(struct mqtt_session *s)
     uint32_t            budget = UINT32_MAX;
     /* After a start or the arrival of a first peer, only the next tick would schedule the cursor.
      * By then the session is lent, and would hold the checkpoint back without ever writing it. */
-    if (s->position.state == POSITION_DUE && !mqtt_is_lent(s))
+    bool is_scheduled = !s->has_record && !list_is_empty(&s->record_link);
+    if (s->position.state == POSITION_DUE && !mqtt_is_lent(s) && !is_scheduled)
         mqtt_records_mark_outdated(s);
     if (!mqtt_records_flush_deletions(mqtt) ||
         (!list_is_empty(&s->record_link) && !publish_pending(mqtt, s, &budget)))
