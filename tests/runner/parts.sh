@@ -23,7 +23,7 @@ step() {
         {
             case $part in
             build) echo make ;;
-            subject-*) echo "./test ${chosen_subjects[*]}" ;;
+            subject-*) echo "./test $level ${chosen_subjects[*]}" ;;
             *) echo "./test $part" ;;
             esac
             { grep -aE -m 20 '^(FAILED |ERROR |seed [0-9]+ failed)|NOT OK: ' "$log" || tail -n 15 "$log"; } | sed 's/^/    /'
@@ -36,8 +36,6 @@ step() {
 }
 
 # ---- choosing and running the parts ----
-
-subject_names() { awk 'NF { print $1 }' <<<"$subjects"; }
 
 # Prints the _test.c files of these subjects.  A file belongs to the longest folder that contains it.
 unit_files_of() { # subjects
@@ -56,8 +54,8 @@ unit_files_of() { # subjects
 
 usage() {
     sed -n '3,/^set -u/s/^# //p' "$0"
-    printf '\nThe subjects:\n'
-    subject_names | xargs | fold -s -w 100 | sed 's/^/    /'
+    printf '\nThe subjects, and the folders of their unit tests:\n'
+    sed -nE 's/^( +[^ ]+ +)[^ ]+ */\1/p' <<<"$subjects"
     printf '\nThe parts, and the first command that runs each:\n'
     sed -nE 's/^( +[^ ]+ +[^ ]+ +)[^ ]+ +[^ ]+ +/\1/p' <<<"$parts"
     exit 2
@@ -66,21 +64,25 @@ usage() {
 add_needs() { [ "$1" = - ] || read -r -a needs <<<"${needs[*]} --${1//,/ --}"; }
 
 # Sets `chosen` to the names of parts, `chosen_subjects`, and `needs` to the options for tools/setup.
+# A subject may raise `level`, the command whose tests run for the subjects.
 choose_parts() { # a command, or parts and subjects
     local word name command options is_known
     chosen=' ' chosen_subjects=() needs=(--tests)
     for word; do
         is_known=''
-        while read -r name options _; do
+        while read -r name command _; do
             [[ -n $name && $name == "$word" ]] || continue
             is_known=yes chosen+='subject-e2e subject-unit ' chosen_subjects+=("$name")
-            add_needs "$options"
+            [[ $commands != *"<$level>"*"<$command>"* ]] || level=$command
+            [ "$level" = test ] || add_needs ci
+            [[ $level == test || $level == ci ]] || add_needs long,nats
         done <<<"$subjects"
         while read -r name command options _; do
             [[ -n $name && ($name == "$word" || $command == "$word" || $commands == *"<$command>"*"<$word>"*) ]] || continue
             is_known=yes chosen+="$name "
             add_needs "$options"
         done <<<"$parts"
+        [[ -n $is_known || $word == -* ]] || printf "test: '%s' is not a command, a subject or a part.\n\n" "$word"
         [ -n "$is_known" ] || usage
     done
 }
@@ -119,10 +121,17 @@ run_schedule() {
         fi
         # In a pipeline, both sides get the user's Ctrl-C.  The second side's output comes afterwards.
         # It may get a twentieth of a core, so a unit test needs longer there before it counts as hung.
-        { renice -n 5 -p "$BASHPID" >/dev/null && TEST_SECONDS=1200 run_parts $computing; } >"$results/beside" 2>&1 |
+        {
+            renice -n 5 -p "$BASHPID" &>/dev/null
+            TEST_SECONDS=1200 run_parts $computing
+        } >"$results/beside" 2>&1 |
             run_parts $waiting
         cat "$results/beside"
     done 3<<<"$schedule"
+    # A subshell that has died leaves no counts, which must not look like a success.
+    for part in $chosen; do
+        grep -q " $part\$" "$results/times" || step sh -c 'echo "The part did not run to its end."; exit 1'
+    done
 }
 
 finish() {

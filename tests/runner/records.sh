@@ -7,9 +7,12 @@
 # fix to an end-to-end test, for example, thousands of seeds need not run again.
 
 records=build/passed
+# These variables change what is tested, or what counts as a failure.
+variables='MUST|WERROR|CC|[A-Z]*FLAGS|BUILD|T?SAN|NATS.*|LIBCURL|ONLY|TEST_FILES|LINT|GOLDEN|SPEED_GOALS|BROKER_BIN'
+variables+='|[A-Z_]*SEEDS?|FIRST|WITH|WITHOUT|CLIENTS|PYTEST_ADDOPTS|(E2E|CRASH|CHAOS)_.*'
 declare -A checksums unread=(
     [unit]='^(tests/(e2e|support|chaos|last-release)/|.*/mutants/)'
-    [tests]='^(tests/last-release/|.*/mutants/)'
+    [tests]='^(tests/last-release/|.*/mutants/.*patch$)'
     [tree]='^$'
 )
 
@@ -21,9 +24,9 @@ checksum() { sha256sum | cut -d ' ' -f 1; }
 compute_checksums() { # a kind of part
     local tests
     tests=$(
-        list_tree | grep -Ev "${unread[$1]}" | xargs -d '\n' sha256sum
-        # These variables change what is tested, or what counts as a failure.
-        env | grep -E '^(MUST|WERROR|CC|CFLAGS|ONLY|BROKER_BIN|NATS_SERVER|PYTEST_ADDOPTS|E2E_[A-Z_]*)=' | sort
+        list_tree | grep -Ev "${unread[$1]}" | xargs -d '\n' sh -c 'sha256sum "$@" && stat -c %a "$@"' -
+        env | grep -E "^($variables)=" | sort
+        id -u # tests that need root are skipped for others
         # A new Debian gets the last commit instead of the tree.
         [ "$1" != tree ] || git rev-parse 'HEAD^{tree}' 2>/dev/null
     )

@@ -42,7 +42,7 @@ class Tree:
     def run(self, *words, **env):
         """Returns the parts that ran, and the last line."""
         self.write("build/ran", "")
-        env["PATH"] = "/usr/bin:/bin"
+        env["PATH"] = f"{self.path}/bin:/usr/bin:/bin"
         done = subprocess.run(["bash", "test", *words], cwd=self.path, env=env, capture_output=True, text=True)
         assert (done.returncode == 0) == done.stdout.endswith(" 0 failed\n"), done
         return sorted((self.path / "build/ran").read_text().split()), done.stdout.splitlines()[-1]
@@ -88,12 +88,24 @@ def test_other_commands_record_but_never_resume(tree):
     assert tree.run("release")[0] == ["second"]
 
 
-@pytest.mark.parametrize("env", [{"ONLY": "queue"}, {"MEANWHILE": "touch edited"}])
+@pytest.mark.parametrize("env", [{"SEED": "7"}, {"MEANWHILE": "touch edited"}])
 def test_a_run_of_other_tests_does_not_count(tree, env):
     # Broken if a selection of tests, or a tree that was edited during the run, passes for the whole part.
     tree.run("release", **env)
     (tree.path / "edited").unlink(missing_ok=True)
     assert tree.run("release")[0] == ["first", "second"]
+
+
+def test_a_part_that_does_not_run_to_its_end_fails(tree):
+    # Broken if a mistake in a part's function hides that part.
+    tree.write("test", (tree.path / "test").read_text().replace("step report first", "echo $undefined"))
+    assert tree.run("release") == (["second"], "101 passed, 1 failed")
+
+
+def test_all_parts_run_if_the_priority_cannot_be_set(tree):
+    # Broken if `nice ./test` leaves out the unit tests for a user who may not raise a priority.
+    tree.write("bin/renice", "#!/bin/sh\nexit 1\n")
+    assert tree.run("release") == (["first", "second"], "111 passed, 0 failed")
 
 
 def test_each_test_has_a_subject():
