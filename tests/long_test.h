@@ -1,4 +1,4 @@
-/* long_test.h - marks a unit test or scenario that takes a second of processor time or more.
+/* long_test.h - marks a unit test or scenario that takes well over a second of processor time.
  * `./test` leaves such a test to `./test all`.  The marker stands above the test. */
 #ifndef TESTS_LONG_TEST_H
 #define TESTS_LONG_TEST_H

@@ -15,6 +15,6 @@ covered: $(BUILD)/hearsay $(TESTS)
 	find $(BUILD) -name '*.gcda' -delete
 	tools/run-tests $(COVER_FIRST)
 	tools/cover $(BUILD) $(COVER_PURE)
-	tools/run-tests --short $(filter-out $(COVER_FIRST),$(TESTS))
+	TEST_SECONDS=1200 tools/run-tests $(filter-out $(COVER_FIRST),$(TESTS))
 	tools/cover $(BUILD) $(filter-out $(COVER_PURE),$(addprefix src/,$(FOLDERS) front $(LAYERS)))
 #: make cover               how much of each folder the tests run; a folder below its floor fails

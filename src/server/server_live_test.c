@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "server/core_access.h"
+#include "tests/long_test.h"
 #include "tests/spend.h"
 #include "tests/unit.h"
 
@@ -212,6 +213,7 @@ subscribe(void)
     hear(lab.subscriber, SUBACK_BYTES);
 }
 
+LONG_TEST(publishers_wait_for_deliveries);
 static void
 publishers_wait_for_deliveries(void **state)
 {

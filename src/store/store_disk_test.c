@@ -519,6 +519,7 @@ put_mib(struct disk *d, struct writer *w, uint32_t mib)
 }
 
 /* Without it a reader in the way for a moment costs as much disk again as the WAL takes. */
+LONG_TEST(a_reader_in_the_way_once_costs_little);
 static void
 a_reader_in_the_way_once_costs_little(void **state)
 {

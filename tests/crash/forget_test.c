@@ -5,6 +5,7 @@
  * starts again and commits, and the third finds what is on the disk when power fails behind one
  * of these commits.  Once more with another program that has the file open all the time: then the
  * index of the WAL, which says what was copied into the file, outlives the first. */
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include "tests/crash/crash_image.h"
@@ -258,6 +259,7 @@ fail_each(bool beside)
 }
 
 /* Without it what a broker acknowledges after a failed sync is lost with the power. */
+LONG_TEST(a_restart_does_not_build_on_what_a_sync_left_behind);
 static void
 a_restart_does_not_build_on_what_a_sync_left_behind(void **state)
 {
@@ -266,6 +268,7 @@ a_restart_does_not_build_on_what_a_sync_left_behind(void **state)
 }
 
 /* Without it a sqlite3 shell that stays open over the restart hides what was never copied. */
+LONG_TEST(nor_when_another_program_keeps_the_index);
 static void
 nor_when_another_program_keeps_the_index(void **state)
 {

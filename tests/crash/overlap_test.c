@@ -1,6 +1,7 @@
 /* Power fails, or a sync does, while transactions overlap with the syncs of earlier ones
  * (store/wal/store_sync.h).  Every message that the store has reported as synced must be found
  * again, and no transaction may be found in part. */
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include "tests/crash/crash_image.h"
@@ -153,6 +154,7 @@ a_power_cut_takes_nothing_that_was_acknowledged(void **state)
 }
 
 /* Broken if a later sync, or the next process, vouched for writes that a failed sync has lost. */
+LONG_TEST(a_failed_sync_ends_the_process_and_loses_nothing);
 static void
 a_failed_sync_ends_the_process_and_loses_nothing(void **state)
 {

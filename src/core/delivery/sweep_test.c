@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "core/topics/filter.h"
+#include "tests/long_test.h"
 #include "tests/session_kit.h"
 
 enum { SESSIONS = 12, MESSAGES_MAX = 4096, DENSE = SESSIONS - 1 };
@@ -134,6 +135,7 @@ end_crowd(struct crowd *c)
 
 /* Broken when a client that returns with many others misses a message or a gap, or gets one twice
  * or out of order. */
+LONG_TEST(each_gets_what_it_wants);
 static void
 each_gets_what_it_wants(void **state)
 {

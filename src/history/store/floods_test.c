@@ -1,5 +1,6 @@
 /* One topic floods the statistics.  Memory and work stay bounded, and the other topics keep their
  * readings.  bench/history/readings measures the same floods at a broker. */
+#include "tests/long_test.h"
 #include "tests/readings_kit.h"
 
 #define YESTERDAY_MS (START_MS - DAY_MS)
@@ -90,6 +91,7 @@ ever_new_texts_push_out_only_themselves(void **state)
 }
 
 /* Broken if each hour took memory, or the days that the flood touches lost their other topics. */
+LONG_TEST(ever_different_hours_push_out_only_themselves);
 static void
 ever_different_hours_push_out_only_themselves(void **state)
 {
@@ -100,6 +102,7 @@ ever_different_hours_push_out_only_themselves(void **state)
 
 /* Broken if each window of a scan had to decode all blocks of its day, which takes quadratic time.
  */
+LONG_TEST(random_times_end_in_blocks_that_hardly_overlap);
 static void
 random_times_end_in_blocks_that_hardly_overlap(void **state)
 {

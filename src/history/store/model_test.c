@@ -1,6 +1,7 @@
 /* Random histories, after which the samples, rows and figures of each file have to equal those of a
  * plain list.  All numbers are sixteenths, so no sum depends on its order.  MODEL_SEEDS=1000 runs
  * more histories. */
+#include "tests/long_test.h"
 #include "tests/readings_kit.h"
 
 #include "base/mem.h"
@@ -518,6 +519,7 @@ two_files_end_with_all_readings(void **state)
 }
 
 /* Broken if one member's answer closed the hole, or if a peer brought a deleted reading back. */
+LONG_TEST(three_files_agree_on_points_and_deletions);
 static void
 three_files_agree_on_points_and_deletions(void **state)
 {

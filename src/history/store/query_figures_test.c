@@ -299,6 +299,7 @@ check_faults(enum load load, int interval, bool reports_changes)
 /* ---- tests ---- */
 
 /* Broken if a fault of a meter adds to its increase, or takes from it. */
+LONG_TEST(faulty_meters_count_what_was_used);
 static void
 faulty_meters_count_what_was_used(void **state)
 {

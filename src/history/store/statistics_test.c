@@ -5,6 +5,7 @@
 #include "base/blob.h"
 #include "base/prng.h"
 #include "history/store/bundle.h"
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include <sqlite3.h>
@@ -281,6 +282,7 @@ the_oldest_rows_make_room(void **state)
 }
 
 /* Broken if a topic for each request, or a key for each body, left no series for new devices. */
+LONG_TEST(fleeting_series_make_room);
 static void
 fleeting_series_make_room(void **state)
 {

@@ -343,6 +343,7 @@ read_batches(const struct log *l)
 }
 
 /* Without it a peer stores a batch that its origin never sealed, or misses all that follows. */
+LONG_TEST(a_damaged_row_of_batches_is_told_and_mended);
 static void
 a_damaged_row_of_batches_is_told_and_mended(void **state)
 {

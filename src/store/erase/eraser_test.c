@@ -324,6 +324,7 @@ ages_do_not_follow_the_clock(void **state)
 }
 
 /* Broken if small messages free no space, or if a round without work writes or reads the log. */
+LONG_TEST(a_reading_leaves_at_most_80_bytes);
 static void
 a_reading_leaves_at_most_80_bytes(void **state)
 {
@@ -541,6 +542,7 @@ a_deletion_leaves_no_bytes(void **state)
 }
 
 /* The same in a file that cannot shrink, and in which an older release has left stale rows. */
+LONG_TEST(a_deletion_wipes_an_older_file);
 static void
 a_deletion_wipes_an_older_file(void **state)
 {

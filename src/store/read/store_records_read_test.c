@@ -1,5 +1,6 @@
 /* Comparing the records of two brokers: one asks, the other answers, and the first stores the
  * answer. */
+#include "tests/long_test.h"
 #include "tests/record_kit.h"
 
 #include "core/types/types_compare.h"
@@ -188,6 +189,7 @@ a_lost_message_hides_no_deletion(void **state)
 }
 
 /* Without it a comparison of many records ends early, or sends those that both have. */
+LONG_TEST(many_are_compared_in_parts);
 static void
 many_are_compared_in_parts(void **state)
 {

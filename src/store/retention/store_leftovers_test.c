@@ -3,6 +3,7 @@
 #include "store/store.h"
 
 #include "store/topics/store_list.h"
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #define HOUR_MS INT64_C(3600000)
@@ -106,6 +107,7 @@ count_warning(void *ctx, enum trace_level level, const char *line)
 
 /* Broken if abandoned topics take room from the log, or let it grow far beyond its limit, whether
  * their rows are tiny, waste half of each page, or have pages of their own. */
+LONG_TEST(newest_messages_come_on_top_of_the_limit);
 static void
 newest_messages_come_on_top_of_the_limit(void **state)
 {

@@ -477,6 +477,7 @@ failing_at(int k, bool is_refusing)
 }
 
 /* Without it a full disk, which retention is to free, stops it for good or tears the log. */
+LONG_TEST(any_write_may_fail);
 static void
 any_write_may_fail(void **state)
 {
@@ -503,6 +504,7 @@ execute(const struct disk *d, const char *sql)
 }
 
 /* Without it one flipped bit at the front of the log keeps all of it for ever. */
+LONG_TEST(what_is_damaged_goes_too);
 static void
 what_is_damaged_goes_too(void **state)
 {

@@ -1,6 +1,7 @@
 /* Steps of retention in the transactions of others: what they cost, and what fails with what. */
 #include "store/store.h"
 
+#include "tests/long_test.h"
 #include "tests/store_kit.h"
 
 #include <sqlite3.h>
@@ -53,6 +54,7 @@ fill(struct disk *d, struct load *l, uint32_t commits)
 
 /* Without it retention costs a sync of its own, or holds up who publishes for longer than it
  * takes to delete some 2000 small messages, whatever their number and size. */
+LONG_TEST(a_step_is_small_and_has_no_sync_of_its_own);
 static void
 a_step_is_small_and_has_no_sync_of_its_own(void **state)
 {
@@ -92,6 +94,7 @@ a_step_is_small_and_has_no_sync_of_its_own(void **state)
 }
 
 /* Without it the log grows for as long as much is published, whatever its limit. */
+LONG_TEST(steps_keep_pace_with_what_comes);
 static void
 steps_keep_pace_with_what_comes(void **state)
 {

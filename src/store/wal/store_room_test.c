@@ -209,6 +209,7 @@ read_in(const struct disk *d)
 
 /* Without it what is written meanwhile takes the room into which the WAL has to be copied: it
  * stays as long as it is for ever, and nothing is taken any more. */
+LONG_TEST(a_reader_does_not_make_it_full_for_ever);
 static void
 a_reader_does_not_make_it_full_for_ever(void **state)
 {

@@ -4,6 +4,7 @@
  * HOOK_SEED=7 HOOK_SEEDS=1 TRACE=1 repeats one run; HOOK_SEEDS=1000 tries many. */
 #include "sim/whole/scenarios/kit.h"
 #include "sim/whole/web.h"
+#include "tests/long_test.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,6 +142,7 @@ read_variable(const char *name, uint64_t fallback)
     return text ? strtoull(text, NULL, 10) : fallback;
 }
 
+LONG_TEST(no_acknowledged_message_is_lost_or_overtaken);
 SCENARIO(no_acknowledged_message_is_lost_or_overtaken)
 {
     uint64_t first = read_variable("HOOK_SEED", 1), count = read_variable("HOOK_SEEDS", SEEDS);

@@ -2,6 +2,7 @@
 #include "sim/whole/scenarios/kit.h"
 
 #include "base/limits.h"
+#include "tests/long_test.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -265,6 +266,7 @@ SCENARIO(a_new_subscription_does_not_wait_behind_other_records)
 
 /* A broker would need minutes to start after thousands of its clients have moved, or would publish
  * records for their sessions.  A start that is linear costs a small part of the moves. */
+LONG_TEST(sessions_that_have_moved_cost_a_start_little);
 SCENARIO(sessions_that_have_moved_cost_a_start_little)
 {
     enum { WAVES = 4 };

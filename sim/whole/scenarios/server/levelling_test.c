@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "sim/whole/os/os.h"
+#include "tests/long_test.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -265,6 +266,7 @@ use_session(unsigned n)
         disconnects(connects(A, "client=c%u clean=1", n));
 }
 
+LONG_TEST(sessions_and_wills_leave_nothing);
 SCENARIO(sessions_and_wills_leave_nothing)
 {
     start_brokers();
@@ -284,6 +286,7 @@ use_filters(unsigned n)
     receives(gateway, "UNSUBACK");
 }
 
+LONG_TEST(filters_and_shares_leave_nothing);
 SCENARIO(filters_and_shares_leave_nothing)
 {
     start_brokers();
@@ -308,6 +311,7 @@ use_group(unsigned n)
 }
 
 /* For an hour, a broker also remembers to clean up after the other one. */
+LONG_TEST(a_group_leaves_only_its_tombstone);
 SCENARIO(a_group_leaves_only_its_tombstone)
 {
     start_brokers();
