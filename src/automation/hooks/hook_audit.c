@@ -237,6 +237,12 @@ hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job)
     set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
 }
 
+void
+hook_audit_on_unanswered(struct hook_audit *a, const struct hook_job *job)
+{
+    hook_points_on_unanswered(&a->points, job->subject, job->lease.mark);
+}
+
 static void
 give_up_state(struct hook_audit *a, struct hook_state state)
 {

@@ -50,6 +50,8 @@ void               hook_audit_free(struct hook_audit *a);
 
 /* The endpoint has accepted this message. */
 void hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job);
+/* The request for this message got no answer, so the endpoint may have applied it. */
+void hook_audit_on_unanswered(struct hook_audit *a, const struct hook_job *job);
 /* The hook has given this message up, so it must not come back as a correction. */
 void hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job);
 /* Looks for written points in a batch that has reached the disk. */

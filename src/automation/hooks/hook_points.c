@@ -85,6 +85,17 @@ hook_points_add(struct hook_points *all, struct page *version)
     shrink_to(all, BYTES_MAX);
 }
 
+static uint32_t
+find_next_version(const struct point *p, struct mark mark)
+{
+    uint32_t next = 0; /* a version without a copy is below all others */
+    for (uint32_t i = 0; i < p->count; i++)
+        if (p->version[i]->entry->mark.stream == mark.stream &&
+            p->version[i]->entry->mark.seq == mark.seq)
+            next = i + 1;
+    return next;
+}
+
 void
 hook_points_on_posted(struct hook_points *all, uint64_t subject, struct mark mark,
                       bool may_lack_versions)
@@ -92,11 +103,7 @@ hook_points_on_posted(struct hook_points *all, uint64_t subject, struct mark mar
     struct point *p = map_get(&all->by_subject, subject);
     if (!p)
         return;
-    uint32_t next = 0; /* a version without a copy is below all others */
-    for (uint32_t i = 0; i < p->count; i++)
-        if (p->version[i]->entry->mark.stream == mark.stream &&
-            p->version[i]->entry->mark.seq == mark.seq)
-            next = i + 1;
+    uint32_t next = find_next_version(p, mark);
     if (p->first_owed != NOT_POSTED && next > p->first_owed + 1)
         return; /* a version in between is still owed, and this one has to follow it again */
     p->first_owed = next < p->count || may_lack_versions ? next : NOT_POSTED;
@@ -104,6 +111,14 @@ hook_points_on_posted(struct hook_points *all, uint64_t subject, struct mark mar
         list_remove(&p->debt_link);
     else if (list_is_empty(&p->debt_link))
         list_push_back(&all->owed, &p->debt_link);
+}
+
+void
+hook_points_on_unanswered(struct hook_points *all, uint64_t subject, struct mark mark)
+{
+    const struct point *p = map_get(&all->by_subject, subject);
+    if (p && find_next_version(p, mark) < p->first_owed)
+        hook_points_on_posted(all, subject, mark, true);
 }
 
 void

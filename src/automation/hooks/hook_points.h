@@ -39,6 +39,9 @@ void hook_points_add(struct hook_points *all, struct page *version);
  * no other broker can have posted a version that is still to arrive here. */
 void hook_points_on_posted(struct hook_points *all, uint64_t subject, struct mark mark,
                            bool may_lack_versions);
+/* Notes that the endpoint may or may not have applied a version.  The broker then owes the higher
+ * versions, and still owes those that it owed before. */
+void hook_points_on_unanswered(struct hook_points *all, uint64_t subject, struct mark mark);
 /* Moves the points that the group has finished from `owed` to `due`. */
 void hook_points_review(struct hook_points *all, const struct group *g);
 /* Returns the next version of a due point, which is valid until the next call.  The due points take

@@ -253,6 +253,8 @@ on_answer(void *ctx, const struct http_client_answer *answer)
                                    answer->retry_after_ms};
     if (outcome.result != HOOK_ACCEPTED && !answer->was_withdrawn)
         note_failure(h, r, answer, outcome.result);
+    for (uint32_t i = 0; outcome.result == HOOK_UNANSWERED && i < r->count; i++)
+        hook_audit_on_unanswered(h->audit, r->job[i]);
     switch (answer->was_withdrawn
                 ? VERDICT_KEEP
                 : hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {

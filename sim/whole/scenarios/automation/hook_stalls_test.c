@@ -175,6 +175,31 @@ SCENARIO(a_point_is_corrected_when_the_dead_successor_returns)
     expect_text(got, "12123");
 }
 
+static struct web_answer
+stay_silent(const struct web_request *r)
+{
+    (void)r;
+    return (struct web_answer){.status = WEB_SILENT};
+}
+
+SCENARIO(a_point_is_corrected_after_a_request_without_an_answer)
+{
+    start_with(2, LINES);
+    uint32_t runner = find_runner("hook"), other = 1 - runner;
+    web_set_handler(stay_silent);
+    write_total(other, 1);
+    world_run_for(2000);
+    machine_pause(runner);
+    web_set_handler(serve);
+    write_total(other, 2);
+    world_run_for(SETTLE_MS);
+    expect_text(got, "12");
+    got = "121"; /* the endpoint applies the first request only now */
+    machine_resume(runner);
+    world_run_for(SETTLE_MS);
+    expect_text(got, "1212");
+}
+
 /* The total 1 has the higher Lamport time.  The short cut ends before a takeover. */
 SCENARIO(the_point_that_wins_after_a_cut_is_posted_last)
 {
