@@ -140,8 +140,9 @@ put_statistics(const struct view *all)
         put("; %.*s messages", view_get(&sums, "lag"));
         printf(" and %llu s behind the log", (unsigned long long)(lag_ms / 1000));
     }
-    if (view_count(&sums, "hole_hours") > 0)
-        put("; asking the other brokers for %.*s earlier hours", view_get(&sums, "hole_hours"));
+    unsigned long long hours = view_count(&sums, "hole_hours");
+    if (hours > 0)
+        printf("; asking the other brokers for %llu earlier hour%s", hours, hours == 1 ? "" : "s");
     if (view_count(&sums, "hole_messages") > 0)
         put("; the readings of %.*s messages are still to be fetched",
             view_get(&sums, "hole_messages"));

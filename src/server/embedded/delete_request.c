@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "core/log/journal.h"
 #include "core/topics/filter_cover.h"
+#include "core/topics/side_record.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "front/delays.h"
@@ -113,7 +114,8 @@ count_message(void *ctx, const struct entry *e, uint64_t bytes, bool is_copy)
     if (topic_is_internal(e->topic) || !deletions_cover(j->counted, e) ||
         deletions_cover(j->earlier, e))
         return;
-    j->result.retained += j->census.table == CENSUS_RETAINED && bytes > e->headers.n;
+    j->result.retained += j->census.table == CENSUS_RETAINED && bytes > e->headers.n &&
+                          !str_starts(e->topic, STR(IMPORT_TOPICS));
     j->result.messages += !is_copy;
     j->result.bytes += is_copy ? 0 : bytes;
 }

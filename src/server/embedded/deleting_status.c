@@ -45,6 +45,19 @@ reachable_slots(const struct server *s)
     return roster_reachable(roster, server_now(s)) | roster_linked(roster);
 }
 
+static void
+warn_of_older_members(const struct server *s)
+{
+    struct erasure member[MEMBERS_MAX];
+    for (uint32_t i = embedded_erasures(s, member); i-- > 0;)
+        if (member[i].state == ERASURE_UNSUPPORTED) {
+            tracef(TRACE_WARN, "a member's release is too old for a deletion or an undo in this "
+                               "cluster, so it cannot fetch statistics and may never become ready. "
+                               "'hearsay delete --status' names it; upgrade it");
+            return;
+        }
+}
+
 void
 deleting_report(struct server *s)
 {
@@ -55,6 +68,8 @@ deleting_report(struct server *s)
         (r.version == x->sent.version && r.state == x->sent.state && r.percent == x->sent.percent &&
          x->link_ups == server_link_ups(s) && !mono_reached(server_now(s), x->repeat_at)))
         return;
+    if (r.version != x->sent.version || x->link_ups != server_link_ups(s))
+        warn_of_older_members(s);
     x->sent      = r;
     x->link_ups  = server_link_ups(s);
     x->repeat_at = mono_after(server_now(s), REPEAT_MS);

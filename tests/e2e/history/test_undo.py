@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from support.charts import DAY, HOUR, ON, import_text, points, publish, rows, settle
-from support.cluster import BIN, hearsay, wait_for
+from support.cluster import BIN, free_ports, hearsay, wait_for
 from support.imports import KEEP, OLD, RECENT, import_table, table, undo_id
 from support.mixed_cluster import RELEASE_0_3, RELEASE_0_4
 from support.releases import build
@@ -269,3 +269,24 @@ def test_an_undo_waits_for_the_upgrade_of_every_member(cluster):
     cluster.wait_linked()
     undo(second, said)
     assert highest(first) is None and highest(second) is None
+
+
+@pytest.mark.ci
+def test_an_older_broker_that_joins_after_an_undo_is_reported(cluster):
+    # Broken if no log says why the new member does not become ready, or if an upgrade does not help.
+    [first] = cluster.make(1, args=KEEP)
+    import_table(first, [OLD], 200)
+    undo(first, import_table(first, [OLD + DAY], 9000))
+    [port] = free_ports(1)
+    cluster.write_peers([first.port, port])
+    second = cluster.add(port, args=KEEP, program=build(RELEASE_0_4)).start(ready=False)
+    wait_for(lambda: "too old for a deletion or an undo" in first.stderr(), 30, "the warning")
+    upgrade(second)
+    wait_for(lambda: highest(second) == 200, 30, "the statistics")
+
+
+def test_an_undo_gives_no_advice_about_its_own_record_of_units(cluster):
+    # Broken if the user is told to clear retained messages that only the import has published.
+    [broker] = cluster.make(1, args=KEEP)
+    done = broker.cli("delete", "--id", undo_id(import_table(broker, [OLD], "1 kW")))
+    assert done.returncode == 0 and "retained" not in done.stderr, done.stderr
