@@ -69,7 +69,7 @@ struct section_task {
     bool          is_at_end, needs_rescan;
     enum occasion survey;   /* SURVEY or GAP */
     struct vector surveyed; /* the reader has passed these messages when the survey begins */
-    /* The numbers of the broker's own publishes: the last before the start, and our last. */
+    /* The numbers of the broker's own publishes: the last before our first, and our last. */
     uint64_t first_number, last_number;
     enum err refusal; /* of a publish, or OK */
 
@@ -112,7 +112,9 @@ publish_output(void *ctx, const struct publish_args *args)
     struct section_task *t     = ctx;
     struct publish_args  keyed = *args;
     keyed.first                = &(struct outcome){0};
-    enum err e                 = server_publish_own(t->server, &keyed);
+    if (t->last_number == t->first_number) /* the losses so far were those of others */
+        t->first_number = t->last_number = server_own_publishes(t->server).taken;
+    enum err e = server_publish_own(t->server, &keyed);
     t->sent_count += e == ERR_OK;
     if (e == ERR_OK)
         t->last_number = server_own_publishes(t->server).taken;

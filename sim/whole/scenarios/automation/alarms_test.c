@@ -825,6 +825,29 @@ SCENARIO(a_position_that_is_ahead_of_the_log_hides_no_state)
     expect_text(states(B), "on off");
 }
 
+/* The alarm would take the state that the other one has lost for its own, and would restart all its
+ * timers after its first state. */
+SCENARIO(an_earlier_loss_of_another_section_delays_no_alarm)
+{
+    open_cluster(1, false);
+    machine_set_sections(A, "[alarm quiet]\ntopic = door/+\nsilent = 10s\n"
+                            "[alarm slow]\ntopic = t\nwhen = value() > 30\nfor = 2s\n");
+    start_cluster(1);
+    world_run_for(UINT64_C(5) * SECOND_MS);
+    expect_http(201, A, "POST /topics/t", "35");
+    world_run_for(1900);
+    disk_set_failing(A, 100);
+    world_run_for(200);
+    disk_set_failing(A, 0);
+    world_run_for(PATIENCE_MS);
+
+    expect_http(201, A, "POST /topics/door/1", "open");
+    world_run_for(UINT64_C(2) * SECOND_MS);
+    expect_http(201, A, "POST /topics/door/2", "open");
+    world_run_for(UINT64_C(11) * SECOND_MS);
+    expect_that(strstr(retained(A, "$alarms/quiet/door/2"), "\"on\""));
+}
+
 /* B learns from a comparison of records that A has lost the section, long before it gets A's state.
  */
 SCENARIO(a_removal_that_is_ahead_of_the_log_ends_all_states)
