@@ -301,8 +301,11 @@ retained_on_finished(struct bridge *b, const struct item *item, bool is_accepted
         retained_owe(b, e->topic);
     if (!is_accepted)
         return;
-    row->accepted_round = b->retained.round;
-    row->accepted_at    = server_now(b->server);
+    /* If a rival has sent a newer message, the resend must not take this one for the topic's state.
+     */
+    if (row->way != CROSSED_OUT || !crossing_outranks(row, e) || has_unsent_change(b, row))
+        row->accepted_round = b->retained.round;
+    row->accepted_at = server_now(b->server);
     if (item->refusal_count > 0 && crossing_outranks(row, e)) /* a probe has overtaken it */
         retained_owe(b, e->topic);
     /* A Hearsay hub takes its own message for a loop, except after the loss of its disk.  The hub
@@ -382,7 +385,12 @@ retained_copy(struct bridge *b, const struct entry *e)
 {
     const struct crossing *row   = find_outgoing_row(b, e->topic);
     uint32_t               first = b->retained.first_round;
-    if (row && row->received_round < first && row->accepted_round < first && may_copy(b, row, e))
+    if (!row)
+        return;
+    /* A crossing on this connection settles the topic, unless a later change was lost in a gap. */
+    bool is_settled = row->received_round >= first || row->accepted_round >= first;
+    bool is_missed  = e->live == 0 && e->lamport > row->lamport && !bridge_has_brought(b, e);
+    if ((!is_settled || is_missed) && may_copy(b, row, e))
         backlog_add_copy(b, e);
 }
 

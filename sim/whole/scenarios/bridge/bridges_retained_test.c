@@ -528,4 +528,25 @@ SCENARIO(a_bridge_that_only_fetches_from_its_own_cluster_is_never_up)
     expect_text(stored(A, STATE), "0");
 }
 
+/* The resend after the gap would skip the topic, because it has crossed on this connection. */
+SCENARIO(a_change_that_ages_out_behind_a_backlog_is_copied)
+{
+    open_site(1);
+    machine_set_option(A, "retention", "5s");
+    set_bridge(A, HUB, "out = t/#\nin-flight = 1");
+    start_cluster(1);
+    start_broker(HUB);
+    post(A, "t/door\nHearsay-Retain: 1", "open");
+    expect_soon(retained(HUB, "t/door"), "open");
+    net_delay(A, HUB, 1000);
+    struct actor *camera = connects(A, "client=camera");
+    for (int i = 0; i < 300; i++)
+        publishes(camera, "topic=t/picture payload=x pad=20000 qos=1");
+    post(A, "t/door\nHearsay-Retain: 1", "closed");
+    world_run_for(20000);
+    net_heal_all();
+    world_run_for(20000);
+    expect_text(retained(HUB, "t/door"), "closed");
+}
+
 SCENARIOS_MAIN
