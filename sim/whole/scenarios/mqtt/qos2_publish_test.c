@@ -661,6 +661,22 @@ SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
     expect_text(stored(B, "t"), "x");
 }
 
+/* B's row would have the identifier, and the next process would take the message for stored. */
+SCENARIO(a_row_does_not_vouch_for_a_publish_that_never_arrives)
+{
+    start_cluster(2);
+    struct actor *meter = move_ahead_of_publish();
+    receives(meter, "CONNACK present=1");
+    machine_kill(A);
+    disk_set_full(B, false);
+    world_run_for(10000);
+    stop_broker(B);
+    start_broker(B);
+    world_run_for(15000);
+    repeats_publish(meter, B, "present=1");
+    expect_text(stored(B, "t"), "x");
+}
+
 /* B gets the session without its publish.  The client repeats that after it has reached B too. */
 static void
 repeat_after_late_arrival(uint32_t broker)

@@ -250,7 +250,7 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
     if (meta.qos != 2 || meta.id == 0)
         return;
     const struct stored_publish *old    = find_stored(mqtt, meta.publisher, meta.id);
-    const struct mqtt_session   *s      = find_awaiting(mqtt, meta.publisher, meta.id);
+    struct mqtt_session         *s      = find_awaiting(mqtt, meta.publisher, meta.id);
     struct stored_publish        stored = {.client  = meta.publisher,
                                            .lamport = lamport,
                                            .digest  = digest_of(m->topic, m->body),
@@ -270,6 +270,8 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
     else if (old && s && s->ownership.in_partition && !old->is_only_accepted)
         stored.rival_digest =
             old->conn_stamp == s->ownership.stamp ? old->digest : old->rival_digest;
+    if (s && old && old->is_missing) /* the row has left the identifier out */
+        mqtt_save_later(s);
     remember_stored(mqtt, stored);
 }
 
@@ -405,6 +407,7 @@ mqtt_dedup_list(const struct mqtt_session *s, struct session_image *image)
     for (uint32_t i = 0; i < s->awaiting_pubrel_count; i++) {
         const struct stored_publish *p = find_stored(mqtt, s->hash, r.id = next_awaiting(s, r.id));
         r.digest                       = p ? p->digest : 0;
+        r.is_unstored                  = p && p->is_missing;
         IMAGE_ADD(image->receipts, r);
     }
     LIST_EACH(at, &s->unanswered)
