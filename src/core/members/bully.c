@@ -289,7 +289,7 @@ tick_state(struct bully *b, struct mono now, const struct roster_view *view, str
             canvass(b, now);
         return;
     case BULLY_CLAIM: /* a claim on a hanging disk must not block the token of a successor */
-        if (!is_able(view) && find_candidate(b, view) > ROSTER_SELF)
+        if (!is_able(view) && (view->reachable & view->able) != 0)
             canvass(b, now);
         return;
     case BULLY_STATE_COUNT:

@@ -422,6 +422,24 @@ a_hanging_claim_gives_way_to_a_lower_member(void **state)
     assert_int_equal(bully_token(&b).nonce, 100);
 }
 
+/* Brokers that start together may each wait for the other one in vain. */
+static void
+a_hanging_claim_gives_way_to_a_member_that_was_passed_over(void **state)
+{
+    (void)state;
+    struct bully       b;
+    struct roster_view view = view_of_three(&b);
+    view.able               = 2;
+    (void)tick_after(&b, &view, BULLY_CANVASS_MS);
+    view.able = 3;
+    (void)tick_after(&b, &view, BULLY_DEFER_MS);
+    assert_true(tick_after(&b, &view, BULLY_CANVASS_MS).persist);
+    view.able = 2;
+    (void)tick_after(&b, &view, 1000);
+    (void)show(&b, &view, FRAME_PING, (struct token){1, addr_of(0), 100});
+    assert_true(bully_has_coordinator(&b));
+}
+
 int
 main(void)
 {
@@ -443,6 +461,7 @@ main(void)
         cmocka_unit_test(after_the_last_epoch_nobody_claims),
         cmocka_unit_test(an_unable_coordinator_is_replaced_by_an_able_member),
         cmocka_unit_test(a_hanging_claim_gives_way_to_a_lower_member),
+        cmocka_unit_test(a_hanging_claim_gives_way_to_a_member_that_was_passed_over),
     };
     return cmocka_run_group_tests_name("bully", test, NULL, NULL);
 }

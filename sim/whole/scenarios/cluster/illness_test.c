@@ -262,6 +262,37 @@ SCENARIO(wills_are_right_if_a_broker_dies_before_its_disk_timeout)
     expect_wills("early");
 }
 
+SCENARIO(a_will_leaves_a_hanging_broker_after_the_coordinator_has_died)
+{
+    start_cluster(3);
+    struct actor *dropped = connect_with_will("dropped");
+    world_run_for(5000);
+    make_ill(B, HANGING);
+    make_ill(C, DEAD);
+    world_run_for(20000);
+    resets(dropped);
+    expect_wills("dropped");
+    disk_set_hanging(B, false);
+    expect_wills("dropped");
+}
+
+SCENARIO(a_will_leaves_a_broker_that_hangs_before_the_first_election)
+{
+    open_cluster(2, false);
+    machine_start(A);
+    machine_start(B);
+    world_run_for(2000);
+    struct actor *dropped = connect_with_will("dropped");
+    world_run_for(500);
+    expect_that(!machine_is_coordinator(A) && !machine_is_coordinator(B));
+    make_ill(B, HANGING);
+    world_run_for(5000);
+    resets(dropped);
+    expect_wills("dropped");
+    disk_set_hanging(B, false);
+    expect_wills("dropped");
+}
+
 /* ---- requests that need a hanging disk ---- */
 
 SCENARIO(a_connack_does_not_wait_for_a_hanging_disk)
