@@ -224,8 +224,11 @@ static void
 on_stop_late(void *ctx)
 {
     struct server *s = ctx;
-    tracef(TRACE_WARN,
-           "stopping with answers or bytes unsent: a client or a peer did not read them");
+    bool           waits_for_disk =
+        server_readiness(s).disk_hangs || s->engine->progress(s) == PUBLISHES_PENDING;
+    tracef(TRACE_WARN, "stopping with answers or bytes unsent: %s",
+           waits_for_disk ? "the last writes have not reached the disk"
+                          : "a client or a peer did not read them");
     loop_stop(s->loop);
 }
 

@@ -355,9 +355,9 @@ take_facts(struct server *s)
     const struct config *c = s->config;
     s->memory              = memory_budget_divide(memory_limit_bytes(""), c->tail_bytes);
     snprintf(s->disk_full, sizeof s->disk_full,
-             "nothing was stored: the disk has no room for it beside the %.1f MiB that the option "
-             "disk-reserve keeps free. Free some (hearsay delete --messages-only), or publish at "
-             "another broker",
+             "nothing was stored: the disk has no room for it beside the %.1f MiB of disk-reserve, "
+             "or is read-only or failing. Free some space (hearsay delete --messages-only), or "
+             "publish at another broker",
              (double)c->disk_reserve / (1 << 20));
     snprintf(s->message_long, sizeof s->message_long,
              "the message is longer than %llu bytes, the limit of this broker (max-message): send "

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "core/types/vector.h"
+#include "front/refusal.h"
 
 /* After this time, a will is assumed to have reached the peers and the subscribers. */
 enum { WILL_RECENT_MS = 10000 };
@@ -76,6 +77,9 @@ order_close_waiting(struct server *s)
 {
     uint32_t at = 0;
     for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
-        if (!is_answered(s->embedded, c->serial))
+        if (!is_answered(s->embedded, c->serial)) {
+            conn_report_closing(c, "disk_hangs",
+                                "a request waits, and this broker's disk hangs; check the disk");
             conn_close(c);
+        }
 }

@@ -253,6 +253,7 @@ def test_a_device_that_waits_for_a_hanging_disk_is_let_go(cluster):
         pair.cause("hanging")
         wire.send(mqtt.packet(0x32, mqtt.text(b"a") + b"\0\1stuck"))
         wait_for(lambda: pair.well.read_all("wills/%23"), PROMISE_S, "the will")
+    assert "this broker's disk hangs" in pair.ill.stderr() and "without DISCONNECT" not in pair.ill.stderr()
 
 
 @pytest.mark.long
@@ -338,6 +339,7 @@ def test_a_stop_does_not_wait_for_a_hanging_disk(cluster, is_noticed):
         wait_for(lambda: pair.ill.http("GET", WRITABLE).status == 503, 15, "the failing check")
     began = time.monotonic()
     assert pair.ill.stop() == 1 and "the disk does not answer" in pair.ill.stderr()
+    assert "did not read them" not in pair.ill.stderr()
     print(f"stop: {time.monotonic() - began:.1f} s")
     assert time.monotonic() - began < STOP_S or SLOW
     pair.shim.work()

@@ -486,6 +486,7 @@ def test_a_disk_that_turns_read_only(failing):
     shim.fail("read-only")
     wait_for(lambda: is_full(a), 5, "a broker that sees it")
     assert "has become read-only" in a.stderr()
+    assert "read-only" in post(a, "refused", "x")[1]["detail"]
     assert post(a, "refused", "x")[0] == 507
     there = b.publish("x", "there")["id"]
     assert [m["id"] for m in a.read_all()] == [first]

@@ -18,6 +18,7 @@
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/persist/compact.h"
 #include "front/mqtt/remote/claim.h"
+#include "front/refusal.h"
 
 enum {
     LATER_MS        = 250,
@@ -590,8 +591,11 @@ mqtt_save_close_waiting(struct mqtt_server *mqtt)
     if (!ready.disk_hangs || !ready.is_relieved)
         return;
     SESSIONS_EACH (s, mqtt)
-        if (s->conn && (s->is_save_urgent || (s->is_saving && is_waiting(s))))
+        if (s->conn && (s->is_save_urgent || (s->is_saving && is_waiting(s)))) {
+            conn_report_closing(s->conn, "disk_hangs",
+                                "its session waits, and this broker's disk hangs; check the disk");
             conn_close(s->conn);
+        }
 }
 
 /* The disk works again: saves the sessions whose clients still wait for PUBCOMP. */
