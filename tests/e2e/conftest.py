@@ -1,3 +1,4 @@
+import gc
 import os
 import resource
 import signal
@@ -28,6 +29,15 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "not_emulated(reason): cannot pass under qemu-user")
     for level, command in levels.COMMANDS.items():
         config.addinivalue_line("markers", f"{level}: runs in `{command}`")
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """The collected tests live until the end, so the garbage collector need not walk through them again and again."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
 
 
 def pytest_report_header(config):

@@ -223,6 +223,7 @@ def test_a_home_made_certificate(cluster, tmp_path, name, extension, works):
         wait_for(lambda: "mismatch" in reports(site)["up"]["last_error"], what="the error")
 
 
+@pytest.mark.ci
 def test_a_thousand_rules_in_each_direction(cluster):
     # Broken if a rule beyond the 64th did not work, or were new again after a restart.
     hub = start(cluster)

@@ -445,6 +445,7 @@ def test_a_cursor_of_5000_streams(three, tmp_path):
     assert read_on(a, file, "--timeout", "200ms").returncode == 124
 
 
+@pytest.mark.ci
 def test_publishing_among_5000_streams(cluster):
     # Broken if receipts of 75 KiB stop a pipeline, or what was seen is too long to be told to
     # the next broker.

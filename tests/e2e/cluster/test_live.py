@@ -292,6 +292,7 @@ def test_who_does_not_read_is_told_what_it_lost(alone):
     slow.close()
 
 
+@pytest.mark.ci
 def test_who_reads_all_the_time_loses_nothing(alone):
     # Broken if those who publish without waiting for answers got so much of the broker's time that too little was left
     # to deliver it: beyond 32 MiB of it, messages would be lost.

@@ -174,6 +174,7 @@ def test_all_points_of_many_writers_reach_the_peer(cluster):
         wait_for(lambda: select(one, "SELECT count(v), count(s) FROM m") == [[0, 10240, 10000]], 30, "all points")
 
 
+@pytest.mark.ci
 def test_a_tag_that_differs_in_each_line_leaves_room_for_others(cluster):
     broker = start(cluster)
     fields = ",".join(f"f{i}=1" for i in range(40))

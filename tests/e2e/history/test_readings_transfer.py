@@ -176,6 +176,7 @@ def test_influxdb_keeps_each_line(cluster, broker):
     assert sum(counts) == lines.count("\n") == len(table(broker))
 
 
+@pytest.mark.ci
 def test_pages_filters_and_ranges(broker):
     # Broken if the end of a page within an hour loses a reading, or makes the hour look incomplete.
     import_values(broker, "a", range(70000), step=0.125)

@@ -191,6 +191,7 @@ def test_a_new_key_in_each_body_crowds_out_nothing(broker: Broker) -> None:
     assert points(broker, "chatty", "field=k1499", "last") == [1499], "the log answers for it"
 
 
+@pytest.mark.ci
 def test_a_topic_for_each_request_crowds_out_nothing(broker: Broker) -> None:
     publish(broker, [("house/old", "1")])
     for first in range(0, 11000, 1000):

@@ -131,6 +131,7 @@ def test_a_wrong_time_server_removes_nothing(broker, machine):
     assert days(broker) == DAYS + 1
 
 
+@pytest.mark.ci
 def test_a_damaged_file_is_kept_and_a_backup_fills_in(broker):
     # Broken if damage costs the file or the last good backup, stops a backup, or hides behind "ok".
     backup = f"{broker.folder}/backup.db"

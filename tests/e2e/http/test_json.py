@@ -168,6 +168,7 @@ def test_the_largest_message(broker):
     assert broker.poll("l")[0][0]["body"] == "\x01" * (5 << 20)
 
 
+@pytest.mark.ci
 def test_many_outstanding(broker):
     # Broken if a client that reads no answers while it writes lost some, or stopped the broker.
     count = 60000

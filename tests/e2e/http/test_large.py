@@ -82,6 +82,7 @@ def test_beyond_the_limit(broker):
     assert "16777216" in answer.json()["detail"]
 
 
+@pytest.mark.ci
 def test_a_lower_limit(cluster, tmp_path):
     # Broken if `max-message` holds for some clients only, or keeps out what other brokers took.
     config = tmp_path / "lower.conf"

@@ -204,6 +204,7 @@ def test_a_damaged_newest_message_goes_to_nobody(cluster):
     assert b.http("GET", "/latest/k/1").status == 404
 
 
+@pytest.mark.ci
 def test_several_topics_in_one_request(broker):
     # Broken if a dashboard got an old value, a wrong mark, or an answer that grows with the bodies.
     retain = {"Hearsay-Retain": "1"}

@@ -272,6 +272,7 @@ def test_the_demonstration_on_jetstream(tmp_path):
     assert not os.listdir(tmp_path), "it leaves files behind"
 
 
+@pytest.mark.ci
 def test_the_house_of_the_demonstration(cluster):
     # Broken if a chart of the demonstration's board is empty at one of the brokers.
     brokers = cluster.make(2, args=["--statistics", "10y"])

@@ -56,6 +56,7 @@ def test_the_default_port_gives_way(cluster, tmp_path):
         assert "default-listen is left out" in start(cluster).stderr()
 
 
+@pytest.mark.ci
 def test_a_password_file_closes_the_broker(cluster, tmp_path):
     # Broken if a new container serves strangers, or if the file is not the one source of the administrator's password.
     (tmp_path / "password").write_bytes(b"first secret\r\n")

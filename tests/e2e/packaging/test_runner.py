@@ -10,7 +10,9 @@ import pytest
 from support.cluster import ROOT
 from support.documents import source
 
-# These replace the real parts. Each prints the file of its name, and fails if that file says so.
+pytestmark = pytest.mark.ci
+
+# These functions replace the real parts. Each prints the file of its name, and fails if that file says so.
 SMALL_PARTS = """
 parts='
     first   test     -  unit   a part that reads no end-to-end test

@@ -260,6 +260,7 @@ def test_an_outdated_list_refuses_the_certificates_of_its_authority(site):
     assert device.log_in() == 200
 
 
+@pytest.mark.ci
 def test_a_bad_list_changes_nothing(site):
     # Broken if a broker starts with a list that it cannot obey, or drops its good list for one at SIGHUP.
     lost, good = site.authority.issue(), site.authority.issue()

@@ -144,6 +144,7 @@ def test_a_password_is_typed_unseen(closed):
     assert "ada" in type_password("user", "list", "--user", "ada", *at(closed))
 
 
+@pytest.mark.ci
 def test_a_benchmark_logs_in(closed):
     # Broken if a broker that wants logins cannot be measured.
     env = {"HEARSAY_PASSWORD": 'open "sesame"', "HEARSAY_USER": "bench"}

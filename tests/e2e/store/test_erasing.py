@@ -153,6 +153,7 @@ def test_sizes_are_summed_by_level(cluster):
     assert broker.cli("topics", "--levels", "2").returncode == 2
 
 
+@pytest.mark.ci
 def test_sizes_of_a_long_log_are_estimated(cluster):
     # Broken if --estimate reads the whole log, or leaves out the messages that the table of topics has not counted yet.
     broker = cluster.add(free_ports(1)[0]).start()

@@ -165,8 +165,8 @@ static const struct api_field size_list[] = {
 static const struct api_field erasure[] = {
     {"address", "string", "the broker"},
     {"state",
-     "'erased'|'removed'|'erasing'|'wiping'|'damaged'|'hanging'|'pending'|'unreachable'|'"
-     "unsupported'",
+     "'erased'|'removed'|'erasing'|'wiping'|'damaged'|'hanging'|'pending'|'unreachable'|"
+     "'unsupported'",
      ""},
     {"percent", "integer", ""},
     {0},
