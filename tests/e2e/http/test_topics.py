@@ -6,6 +6,7 @@ import threading
 
 from support.cluster import SLOW, wait_for
 from support.raw import Raw, get_json, request
+from support.turns import keeps_turns_short
 
 MANY = 30_000
 
@@ -19,13 +20,6 @@ def fill(broker, count):
 
 def names(answer):
     return [row["topic"] for row in answer["topics"]]
-
-
-def turns_over(broker, seconds):
-    """Turns of the loop that took more processor time than that."""
-    said = broker.http("GET", "/metrics").body.decode()
-    count = dict(line.rsplit(" ", 1) for line in said.splitlines() if line.startswith("hearsay_turn_"))
-    return int(count["hearsay_turn_seconds_count"]) - int(count[f'hearsay_turn_seconds_bucket{{le="{seconds}"}}'])
 
 
 def test_parts(broker):
@@ -72,10 +66,14 @@ def test_long_lists(broker):
         assert raw.rest().endswith(b"\r\n\r\nok\n")
 
 
-def test_slow_readers(broker):
+def test_slow_readers(cluster, speed_goal):
     # Broken if lists that are not read, or lists at all, keep others waiting or cost memory.
+    keeps_turns_short(cluster, speed_goal, read_slowly, share=0.05)
+
+
+def read_slowly(broker):
     fill(broker, MANY)
-    before, late = broker.resident_kib(), turns_over(broker, "0.025")
+    before = broker.resident_kib()
     slow = [Raw(broker) for _ in range(100)]
     for raw in slow:
         raw.send(b"GET /topics HTTP/1.0\r\n\r\n")
@@ -86,7 +84,6 @@ def test_slow_readers(broker):
         reader.join(30)
     if not SLOW:  # a sanitizer keeps what was freed
         assert broker.resident_kib() - before < 100 * 400  # 170 MB, if they were all made
-    assert turns_over(broker, "0.025") == late
     broker.publish("later", "x")
     whole = json.loads(slow[0].rest().partition(b"\r\n\r\n")[2])
     assert names(whole) == [f"t/{i}" for i in range(MANY)] + ["later"]  # it came meanwhile

@@ -20,7 +20,7 @@ from support.reader import Reader
 
 # Lines that say themselves what to do, by how they begin.
 CLEAR = (
-    "...: ... is given twice, and line",
+    "...: ... is given twice, and line", "a member's release is too old for a deletion",
     "a revocation list in ... outdated", "... removes the user 'anonymous'", "the file '...' in ... cannot be",
     "the user 'anonymous' is missing or damaged", "...; 'hearsay user --data' has to use",
     "the record ... of a user is damaged", "accept-empty is set", "log-file ... cannot be opened",

@@ -1,9 +1,7 @@
 """Whatever thousands of clients do at once, the loop spreads the work over many short turns.
 
 The tests compare the longest turn with the processor time of all turns. The goal of 5 ms is for `make bench-goals`."""
-import re
 import resource
-import shutil
 import socket
 import struct
 
@@ -11,39 +9,16 @@ import pytest
 
 from support import mqtt, peer
 from support.cluster import SLOW, wait_for
-from support.speed import HUNG_S, IS_BENCHMARK
+from support.speed import HUNG_S
+from support.turns import keeps_turns_short
 
 CROWD = 8000
 STREAMS = 6000
 FILTERS = 10000
-LIMIT_MS = 5
-TRIES = 3  # what other programs do to this one's processor time only adds to it
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(SLOW, reason="a sanitizer takes its own time")]
 
 SSE = b"GET /topics/t HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"
-
-
-def milliseconds(broker, metric):
-    said = broker.http("GET", "/metrics").body.decode()
-    return 1000 * float(re.search(rf"^hearsay_{metric} (\S+)$", said, re.M)[1])
-
-
-def keeps_turns_short(cluster, speed_goal, story, share=0.02):
-    """In one of a few tries, each with a new broker, no turn takes more than this share of the story's work."""
-    broker, tries = cluster.make(1)[0], []
-    while True:
-        story(broker)
-        longest, total = (milliseconds(broker, name) for name in ("turn_longest_seconds", "turn_seconds_sum"))
-        # The budgets of a turn are fixed times, so a fast machine rightly does a larger share in each turn.
-        if longest <= LIMIT_MS or (longest <= share * total and not IS_BENCHMARK):
-            break
-        tries.append(f"{longest:.1f} of {total:.0f} ms")
-        assert len(tries) < TRIES, f"the longest turns took {tries}"
-        broker.kill()
-        shutil.rmtree(broker.data)
-        broker.start()
-    speed_goal("milliseconds for the longest turn", longest, LIMIT_MS)
 
 
 class AtOnce:
