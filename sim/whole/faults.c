@@ -467,6 +467,14 @@ end_long_cut(uint32_t a, uint32_t b)
         schedule(draw(0, 12000), begin_long_cut, 0, 0);
 }
 
+static void (*leap_observer)(void);
+
+void
+faults_observe_leaps(void (*on_leap)(void))
+{
+    leap_observer = on_leap;
+}
+
 /* A broker ends its own stream if it publishes nothing for half a week.  Most leaps are shorter. */
 static void
 leap_on(uint32_t a, uint32_t b)
@@ -480,6 +488,8 @@ leap_on(uint32_t a, uint32_t b)
     for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
         machine_pause(i);
     world_leap((uint64_t)hours * HOUR_MS);
+    if (leap_observer)
+        leap_observer();
     schedule_quietly(STALL_MS + RECHECK_MS, resume_all, 0, 0);
     faults.long_cut.left_hours -=
         hours < faults.long_cut.left_hours ? hours : faults.long_cut.left_hours;

@@ -43,6 +43,8 @@ enum fault fault_class_of(struct str name);
 void faults_prepare(const struct plan *plan);
 /* Returns the broker's retention, or 0 if no message can grow that old in the run. */
 uint32_t faults_retention_ms(uint32_t broker);
+/* Has `on_leap` called after each leap of the clocks, before any broker runs again. */
+void faults_observe_leaps(void (*on_leap)(void));
 /* From now on, faults of the plan happen at random times while the world runs. */
 void faults_begin(void);
 /* No more faults begin.  Lets the illnesses run their course, mends the network and the disks, and

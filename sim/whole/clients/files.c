@@ -110,14 +110,10 @@ look_at_logs(void)
             s->gone_at = cast_now();
 }
 
-/* With a retention of days, messages grow old only in a leap.  The brokers pause for longer than
- * LOOK_MS after each, so one look finds all that they are about to remove. */
 static void
 on_look_due(void *timer)
 {
-    if (cast.history->messages_count > 0 &&
-        (plan_has(cast.plan, FAULT_retention) ||
-         incident_find(1u << INCIDENT_LEAP, ANY_BROKER, world_now_ms() - LOOK_MS, WORLD_NEVER)))
+    if (cast.history->messages_count > 0 && plan_has(cast.plan, FAULT_retention))
         look_at_logs();
     world_timer_set(timer, LOOK_MS);
 }
@@ -129,6 +125,9 @@ files_watch_retention(void)
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         cast.history->retention_ms[broker] = faults_retention_ms(broker);
     world_timer_set(&timer, LOOK_MS);
+    /* With a retention of days, messages grow old only in a leap.  A look at that moment finds all
+     * that the brokers are about to remove. */
+    faults_observe_leaps(look_at_logs);
 }
 
 static void
