@@ -23,7 +23,12 @@ find_outgoing_row(struct bridge *b, struct str local_topic)
 static bool
 has_unsent_change(const struct bridge *b, const struct crossing *row)
 {
-    return row->has_copy || (row->unsent.seq != 0 && !vector_has(&b->position.cursor, row->unsent));
+    if (row->has_copy)
+        return true;
+    if (row->unsent.seq == 0 || vector_has(&b->position.cursor, row->unsent))
+        return false;
+    /* A retired stream leaves the cursor, whose stamp then covers the stream's messages. */
+    return row->unsent_lamport > b->position.stamp || !server_has_removed(b->server, row->unsent);
 }
 
 static void

@@ -303,6 +303,8 @@ on_retry(void *ctx)
 
 /* ---- the cluster's id ---- */
 
+/* All brokers have to choose the same id, because a hub takes two ids for two clusters, and then
+ * keeps the retained message with the later time instead of the one that has won here. */
 uint64_t
 server_cluster_id(struct server *s)
 {
@@ -311,7 +313,13 @@ server_cluster_id(struct server *s)
     const struct list *ids = &s->sections->records[SECTION_CLUSTER];
     if (list_is_empty(ids))
         sections_put(s, SECTION_CLUSTER, entropy_u64() | 1, STR("1"), true);
-    return RECORD_OF(ids->next)->id;
+    uint64_t lowest = UINT64_MAX;
+    LIST_EACH(node, ids)
+    {
+        if (RECORD_OF(node)->id < lowest)
+            lowest = RECORD_OF(node)->id;
+    }
+    return lowest;
 }
 
 bool

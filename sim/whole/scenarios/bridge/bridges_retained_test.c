@@ -1,5 +1,6 @@
 /* Both ends of a bridge end with the same retained messages, and their histories get no duplicates.
  */
+#include "base/span.h"
 #include "sim/whole/scenarios/kit_bridges.h"
 
 static void
@@ -278,6 +279,38 @@ SCENARIO(the_hub_ends_with_the_winner_when_both_sides_of_a_cut_have_sent)
     expect_soon(retained(HUB, "t"), "winner");
 }
 
+/* The hub would take the two runners for two sites, and keep the message with the later time. */
+SCENARIO(the_hub_ends_with_the_winner_when_each_broker_has_made_a_cluster_id)
+{
+    open_site(2);
+    start_cluster(2);
+    start_broker(HUB);
+    net_isolate(1u << B);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        set_bridge(broker, HUB, "timeout = 2s\nkeep-alive = 2s\nout = t");
+        machine_reload(broker);
+    }
+    world_run_for(1000);
+    heal_link();
+    uint32_t runner = find_runner(), other = A + B - runner;
+    net_cut(A, B);
+    net_cut(B, A);
+    for (int i = 0; i < 500; i++)
+        post(runner, "other", "x");
+    retain(runner, "t", "winner");
+    world_run_for(40000);
+    retain(other, "t", "loser");
+    world_run_for(40000);
+    expect_text(retained(HUB, "t"), "loser");
+    net_isolate(1u << HUB);
+    world_run_for(10000);
+    net_heal(A, B);
+    net_heal(B, A);
+    world_run_for(20000);
+    heal_link();
+    expect_soon(retained(HUB, "t"), "winner");
+}
+
 /* Both runners have saved their progress when they meet, so neither sends the other's message. */
 static void
 expect_clearing_to_win_after_cut(uint32_t clearer)
@@ -473,6 +506,29 @@ SCENARIO(a_repeat_does_not_win_against_a_later_change)
     world_run_for(30000);
     expect_text(retained(A, "t"), "theirs");
     expect_text(retained(HUB, "t"), "theirs");
+}
+
+/* The change would seem to be in the backlog again once its stream has left the position. */
+SCENARIO(a_change_of_a_retired_stream_does_not_win_against_a_later_change)
+{
+    open_site(1);
+    machine_set_option(A, "retention", "2d");
+    set_bridge(A, HUB, "out = t\nin = t\nout = picture\nin-flight = 1");
+    start_cluster(1);
+    struct actor *camera = connects(A, "client=camera");
+    for (int i = 0; i < 300; i++)
+        publishes(camera, "topic=picture payload=x pad=20000 qos=1");
+    retain(A, "t", "ours");
+    stop_broker(A);
+    start_broker(HUB);
+    net_delay(A, HUB, 1000);
+    start_broker(A);
+    expect_soon(retained(A, STATE), "1");
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+    heal_link();
+    retain(HUB, "t", "theirs");
+    expect_soon(retained(A, "t"), "theirs");
 }
 
 /* ---- options ---- */
