@@ -35,7 +35,8 @@ done_at(const struct judge *j, const struct lease *l)
 static int64_t
 held_until(const struct judge *j, const struct lease *l)
 {
-    return earlier_of(released_at(l), l->renewed_from + j->history->lease_ms - LATENCY_MS);
+    return earlier_of(released_at(l), timeline_after(j->timeline, l->renewed_from,
+                                                     j->history->lease_ms - LATENCY_MS));
 }
 
 static int64_t
