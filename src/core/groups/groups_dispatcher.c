@@ -333,13 +333,16 @@ apply_all_leases(struct groups *gs, struct group *g, uint32_t member, struct str
     }
 }
 
+/* Asks for every record, also after one is missing.  The timeout for a lost record starts with the
+ * first question about it, so the timeouts of several records would otherwise add up. */
 static bool
 has_heads(const struct groups *gs, const struct vector *heads)
 {
+    bool has_all = true;
     for (uint32_t i = 0; i < heads->count; i++)
         if (!gs->has(gs->ctx, heads->at[i]))
-            return false;
-    return true;
+            has_all = false;
+    return has_all;
 }
 
 /* The member has restarted, so no grant to its previous process is still on its way. */

@@ -61,6 +61,32 @@ SCENARIO(groups_work_with_a_peer_that_still_has_a_retired_stream)
     expect_http(200, A, "POST /groups/g/take?wait=25", "");
 }
 
+/* The coordinator B would give up on one stream after the other, and take 12 s for each. */
+SCENARIO(records_of_several_retired_streams_are_awaited_together)
+{
+    const uint32_t writers[] = {E, D, A};
+    open_cluster(5, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(5);
+    for (uint32_t i = 0; i < 3; i++)
+        expect_http(201, writers[i], "POST /topics/t?acks=5", "1");
+    stop_broker(B);
+    for (uint32_t i = 0; i < 3; i++) {
+        expect_http(200, writers[i], text_of("POST /groups/g%u?topic=job/%%23", i), "");
+        stop_broker(writers[i]);
+    }
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+
+    start_broker(B);
+    world_run_for(10000);
+    stop_broker(C);
+    start_broker(A);
+    await_cluster();
+    expect_http(201, A, "POST /topics/job/1", "new");
+    expect_http(200, A, "POST /groups/g0/take?wait=25", "");
+}
+
 /* The group would wait for ever for the lost job, and so would the later jobs of its key. */
 SCENARIO(a_group_passes_over_an_open_job_of_a_retired_stream)
 {
