@@ -34,7 +34,6 @@ struct fetch_job {
     struct ids              retired; /* only with an answer */
     struct exchange_members members;
     struct addr             addr[MEMBERS_MAX];
-    uint64_t                link_ups;
     enum exchange_state     state;
 };
 
@@ -124,7 +123,7 @@ on_asked(struct statistics_job *job, struct server *s)
 {
     struct fetching *f = &s->statistician->fetching;
     f->state           = ((struct fetch_job *)job)->state;
-    f->link_ups        = ((struct fetch_job *)job)->link_ups;
+    f->link_ups        = ((struct fetch_job *)job)->members.link_ups;
     f->hole_size       = job->status.hole_messages;
     f->ask_at          = mono_after(server_now(s), f->state == EXCHANGE_BUSY ? BUSY_MS : IDLE_MS);
     statistician_wake(s, f->state == EXCHANGE_BUSY ? BUSY_MS : 0); /* the rows are next */
@@ -197,7 +196,7 @@ ask_members(struct server *s, struct fetch_job *j)
     if (j->has_answer)
         list_retired(broker_journal(server_broker(s)), &j->retired);
     j->members.missed_streams = broker_gossip(server_broker(s))->missed_streams;
-    j->link_ups               = server_link_ups(s);
+    j->members.link_ups       = server_link_ups(s);
     j->job                    = (struct statistics_job){.run = run_ask, .done = on_asked};
     f->ask_at                 = MONO_NEVER;
     if (!vector_covers(&s->statistician->cursor, &j->log_end))

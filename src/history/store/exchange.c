@@ -221,6 +221,7 @@ struct source {
     uint64_t   number;       /* of the question that awaits its answer, or 0 */
     uint64_t   number_ahead; /* of the question for the page after that answer, or 0 */
     uint64_t   ask_at_ms;
+    uint64_t   link_ups; /* as in struct exchange_members, at the last question */
 };
 
 struct sources {
@@ -350,11 +351,14 @@ statistics_ask(struct statistics *st, const struct exchange_members *members,
         if (s->has_offered && s->asked.count == 0)
             continue;
         state = EXCHANGE_BUSY;
-        if (question->n > 0 || st->now.boot_ms < s->ask_at_ms)
+        /* A new link may have replaced the one that carried the question or its answer. */
+        bool is_due = st->now.boot_ms >= s->ask_at_ms || s->link_ups != members->link_ups;
+        if (question->n > 0 || !is_due)
             continue;
         if (s->number == 0) /* on a slow link, the answer to a repeated question is still to come */
             s->number = make_question_number(st);
         *member      = i;
+        s->link_ups  = members->link_ups;
         s->ask_at_ms = st->now.boot_ms + ANSWER_MS;
         write_question(s->number, s->bookmark.n > 0 ? buf_str(&s->bookmark) : STR(""), &s->asked,
                        question);

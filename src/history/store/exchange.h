@@ -18,6 +18,7 @@
 /* All other members of the cluster. */
 struct exchange_members {
     uint64_t missed_streams; /* how many they have retired before the log had all their messages */
+    uint64_t link_ups;       /* how many links to them have opened so far */
     uint32_t count;
     struct exchange_member {
         uint64_t nonce;                      /* of its process; 0: unknown */

@@ -459,6 +459,28 @@ SCENARIO(streams_that_only_statistics_know_are_fetched_and_deleted)
     await_readings(B, 0, "");
 }
 
+/* Only the offer of A tells B of this reading.  The link breaks at each moment of the exchange in
+ * turn, and is back at once, as when both brokers have dialled and one link replaces the other. */
+SCENARIO(a_question_that_is_lost_with_its_link_is_repeated_on_the_next)
+{
+    start_with_short_log(2);
+    for (uint32_t round = 1; round <= 8; round++) {
+        net_isolate(1u << B);
+        net_reset(A, B);
+        post(A, "t", "1", 0);
+        stop_broker(A);
+        expect_number(fs_remove(os_machine(A)->fs, "/data/broker.db"), 0);
+        net_heal_all();
+        net_delay(A, B, 200);
+        start_broker(A);
+        world_run_for(round * 250);
+        net_heal_all();
+        net_reset(A, B);
+        expect_within(5000, sum_at(B) == round);
+        await_cluster();
+    }
+}
+
 static void
 fetch_with_wrong_clock(uint32_t broker, int64_t error_ms)
 {
