@@ -300,7 +300,7 @@ overdue_readings_of_a_peer_replace_no_bare_row(void **state)
     site_close(restored);
 }
 
-/* Broken if a broker raised its alarm for lost readings, although a peer has them in its rows. */
+/* A broker must not report readings as lost while a peer's rows still contain them. */
 static void
 messages_that_a_peer_counted_long_ago_are_not_missed(void **state)
 {
