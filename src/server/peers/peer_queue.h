@@ -28,9 +28,8 @@ struct peer_queue {
     size_t      bytes;       /* bytes that remain to be sent */
     size_t      at;          /* payload bytes of the first frame that have already left in slices */
     bool        slices;      /* the peer understands PART; the owner of the queue sets this */
-    /* Frames with SEND_GROUP overtake all others that have not begun to leave. The link that owns
-     * the queue sets this flag while its peer is behind, because the peer cannot give its work back
-     * until it has received those frames. */
+    /* Frames with SEND_GROUP overtake all others that have not begun to leave.  A link sets this
+     * flag while its peer is behind.  The peer needs those frames to give its work back. */
     bool prefers_groups;
 };
 
