@@ -68,6 +68,15 @@ def test_a_mistake_in_a_new_file_fails(tree, name):
     assert status == 1 and complaint in output, output
 
 
+def test_a_mistake_among_clean_c_files_fails_each_time(tree):
+    """Broken when a batch of files hides the mistake of one, or marks that file as clean."""
+    write(tree / "src/a.c", "int size(void) { return sizeof(sizeof(int)); }\n")
+    write(tree / "src/b.c", "int count;\n")
+    for _ in range(2):
+        status, output = run(tree, "tools/lint", "src", LINT="quick")
+        assert status == 1 and "bugprone-sizeof-expression" in output, output
+
+
 LAYOUTS = {
     "src/new.c": ("int  n;\n", "int n;\n"),
     "src/page/new.js": ("alert( 'a' )\n", 'alert("a");\n'),
