@@ -268,6 +268,10 @@ enum hearsay_ending { HEARSAY_DONE, HEARSAY_FAIL, HEARSAY_LATER, HEARSAY_EXTEND 
  * its lease has ended.  UNCERTAIN: the connection failed; it may come again. */
 enum hearsay_status hearsay_settle(struct hearsay *h, const char *group, const char *id,
                                    enum hearsay_ending how, int ms);
+/* Like HEARSAY_FAIL, with a reason for the dead letter, which may be NULL.  If `is_final` is not 0,
+ * the message becomes a dead letter at once. */
+enum hearsay_status hearsay_fail(struct hearsay *h, const char *group, const char *id,
+                                 const char *reason, int is_final);
 
 /* ---- in an event loop ---- */
 

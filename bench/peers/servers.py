@@ -89,17 +89,27 @@ class Peer(Server):
             yield self
 
 
-class NatsMqtt(Peer):
-    """NATS with its MQTT listener, alone or as a cluster."""
+class NatsCluster(Peer):
+    """NATS with JetStream, alone or as a cluster."""
 
     def config_of(self, node):
         routes = ", ".join(f'"nats://127.0.0.1:{port}"' for port in self.cluster_ports)
         cluster = f'cluster {{ name: c, listen: "127.0.0.1:{self.cluster_ports[node]}", routes: [{routes}] }}\n'
         return self.config + cluster * (len(self.ports) > 1)
 
+    def has_leader(self):
+        return len(self.ports) == 1 or self.log.read_text().count("metadata leader") >= len(self.ports)
+
+    def is_ready(self, port):
+        return self.has_leader() and is_listening(port)
+
+
+class NatsMqtt(NatsCluster):
+    """NATS with its MQTT listener."""
+
     def is_ready(self, port):
         """The first CONNECT creates streams. If it comes before the election, it holds up all others for seconds."""
-        if len(self.ports) > 1 and self.log.read_text().count("metadata leader") < len(self.ports):
+        if not self.has_leader():
             return False
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 5) as s:
             s.sendall(b"\x10\x0c\0\4MQTT\4\2\0\x3c\0\0")
@@ -198,6 +208,10 @@ listen: "127.0.0.1:-1"
 jetstream { store_dir: "%(dir)s" }
 mqtt { listen: "127.0.0.1:%(port)d" }
 """
+NATS_CLUSTER_CONFIG = """server_name: n%(port)d
+listen: "127.0.0.1:%(port)d"
+jetstream { store_dir: "%(dir)s" }
+"""
 NGINX_CONFIG = """load_module /usr/lib/nginx/modules/ngx_nchan_module.so;
 daemon off; user root; worker_processes auto; worker_rlimit_nofile 65536;
 pid %(dir)s/pid; error_log %(dir)s/error;
@@ -220,6 +234,7 @@ http {
 NATS = Peer("NATS", "nats-server", "nats-server -a 127.0.0.1 -p %(port)d -js -sd %(dir)s")
 EVERYSEC = Peer("Redis everysec", "redis-server", "redis-server %(dir)s/conf", REDIS_CONFIG % "everysec")
 ALWAYS = Peer("Redis always", "redis-server", "redis-server %(dir)s/conf", REDIS_CONFIG % "always")
+NATS_CLUSTER = NatsCluster("NATS", "nats-server", "nats-server -c %(dir)s/conf", NATS_CLUSTER_CONFIG)
 NATS_MQTT = NatsMqtt("NATS", "nats-server", "nats-server -c %(dir)s/conf", NATS_MQTT_CONFIG)
 MOSQUITTO = Peer("Mosquitto", "mosquitto", "mosquitto -c %(dir)s/conf", MOSQUITTO_CONFIG)
 FLASHMQ = Peer("FlashMQ", "", "flashmq -c %(dir)s/conf", FLASHMQ_CONFIG)

@@ -1,10 +1,14 @@
 /* workers - one group with several workers, at a broker that keeps what they have to do on disk.
  *
- * usage: workers HOST PORT hearsay|redis|jetstream MESSAGES WORKERS
+ * usage: workers HOST PORTS hearsay|http|redis|jetstream MESSAGES WORKERS
  * Publishes that many messages of 100 bytes, and then lets the workers take them, up to 100 at a
  * time, and acknowledge each.  What it says, as JSON: how many were finished each second, after the
  * first that were, since a group may still wait for the election of its coordinator.  JetStream
- * does not answer acknowledgements. */
+ * does not answer acknowledgements.
+ *
+ * PORTS are those of up to three servers, with commas between them.  The workers are spread over
+ * them, and JetStream keeps a replica on each.  An `http` worker does the round robin of a load
+ * balancer itself, so that no proxy competes for the cores. */
 #include "load/load.h"
 
 #include <fcntl.h>
@@ -23,17 +27,18 @@ enum {
     OUT_BYTES   = 32 << 10,
     IN_BYTES    = 64 << 10,
     FILL        = 1000,
-    WORKERS_MAX = 64
+    WORKERS_MAX = 64,
+    PORTS_MAX   = 3
 };
 
 struct worker {
-    FILE    *in;
-    long     left; /* lines, or messages, of the answer that is being read */
-    size_t   n;    /* bytes of `out` */
+    FILE    *in, *links[PORTS_MAX]; /* `in` and `fd` belong to links[turn] */
+    long     left;                  /* lines, or messages, of the answer that is being read */
+    size_t   n;                     /* bytes of `out` */
     int      fd;
-    unsigned number;
+    unsigned number, turn;
     bool     is_size_next, has_asked;
-    char     out[OUT_BYTES], read[IN_BYTES];
+    char     out[OUT_BYTES], read[PORTS_MAX][IN_BYTES];
 };
 
 struct kind {
@@ -46,7 +51,8 @@ struct kind {
     long (*read)(struct worker *, const char *line); /* how many messages it shows to be finished */
 };
 
-static const char *host, *port;
+static const char *host, *ports[PORTS_MAX];
+static unsigned    port_count;
 static atomic_long finished;
 static long        messages, first; /* so many were finished... */
 static uint64_t    began;           /* ... at this time */
@@ -106,13 +112,25 @@ expect(struct worker *w, long lines)
 }
 
 static void
+use_server(struct worker *w, unsigned turn)
+{
+    w->turn     = turn % port_count;
+    FILE **link = &w->links[w->turn];
+    if (!*link) {
+        int fd = load_connect(host, ports[w->turn]);
+        *link  = fcntl(fd, F_SETFL, 0) == 0 ? fdopen(fd, "r") : NULL;
+        if (!*link || setvbuf(*link, w->read[w->turn], _IOFBF, IN_BYTES) != 0)
+            load_die("fdopen");
+    }
+    w->in = *link;
+    w->fd = fileno(*link);
+}
+
+static void
 join(struct worker *w, unsigned number)
 {
     w->number = number;
-    w->fd     = load_connect(host, port);
-    w->in     = fcntl(w->fd, F_SETFL, 0) == 0 ? fdopen(w->fd, "r") : NULL;
-    if (!w->in || setvbuf(w->in, w->read, _IOFBF, sizeof w->read) != 0)
-        load_die("fdopen");
+    use_server(w, number);
 }
 
 /* ---- Hearsay, over a JSON socket ---- */
@@ -147,6 +165,44 @@ hearsay_read(struct worker *w, const char *line)
     if (*begin == ',')
         add_text(w, "]}\n");
     hearsay_take(w);
+    flush(w);
+    return 0;
+}
+
+/* ---- Hearsay, over HTTP: no result goes to the broker that has the lease ---- */
+
+static void
+http_take(struct worker *w)
+{
+    use_server(w, w->turn + 1);
+    add_text(w, "POST /groups/work/take?limit=100 HTTP/1.1\r\nHost: localhost\r\n\r\n");
+}
+
+static long
+http_read(struct worker *w, const char *line)
+{
+    static const char id[] = "\"id\":\"", token[] = "\"lease_token\":\"",
+                      settled[] = "{\"settled\":";
+    const char *at              = strstr(line, token);
+    if (strncmp(line, "HTTP/", 5) == 0 && !strstr(line, " 200 "))
+        load_die(line);
+    if (strncmp(line, settled, sizeof settled - 1) == 0) {
+        http_take(w);
+        flush(w);
+        return strtol(line + sizeof settled - 1, NULL, 10) +
+               strtol(strrchr(line, ':') + 1, NULL, 10);
+    }
+    if (!at)
+        return 0;
+    use_server(w, w->turn + 1);
+    add_text(w, "POST /groups/work/done?lease_token=");
+    add(w, at + sizeof token - 1, 16);
+    for (const char *begin = "&id="; (line = strstr(line, id)); begin = ",") {
+        line += sizeof id - 1;
+        add_text(w, begin);
+        add(w, line, strcspn(line, "\""));
+    }
+    add_text(w, " HTTP/1.1\r\nHost: localhost\r\n\r\n");
     flush(w);
     return 0;
 }
@@ -202,9 +258,11 @@ redis_read(struct worker *w, const char *line)
 static void
 jetstream_make(struct worker *w)
 {
-    static const char stream[] =
-        "{\"name\":\"BENCH\",\"subjects\":[\"bench\"],\"storage\":\"file\","
-        "\"retention\":\"workqueue\"}";
+    char stream[200];
+    snprintf(stream, sizeof stream,
+             "{\"name\":\"BENCH\",\"subjects\":[\"bench\"],\"storage\":\"file\","
+             "\"retention\":\"workqueue\",\"num_replicas\":%u}",
+             port_count);
     static const char consumer[] =
         "{\"stream_name\":\"BENCH\",\"config\":{\"durable_name\":\"work\",\"ack_policy\":"
         "\"explicit\",\"max_ack_pending\":100000}}";
@@ -212,7 +270,7 @@ jetstream_make(struct worker *w)
     snprintf(ask, sizeof ask,
              "CONNECT {\"verbose\":false}\r\nSUB made 1\r\n"
              "PUB $JS.API.STREAM.CREATE.BENCH made %zu\r\n%s\r\n",
-             sizeof stream - 1, stream);
+             strlen(stream), stream);
     add_text(w, ask);
     flush(w);
     expect(w, 2); /* a server may handle two requests in any order */
@@ -257,10 +315,11 @@ jetstream_read(struct worker *w, const char *line)
 
 /* ---- all of them ---- */
 
+#define JSON_PUBLISH "{\"type\":\"publish\",\"topic\":\"bench\",\"message\":\"%s\",\"ack\":true}\n"
+
 static const struct kind kinds[] = {
-    {"hearsay", hearsay_make, 1,
-     "{\"type\":\"publish\",\"topic\":\"bench\",\"message\":\"%s\",\"ack\":true}\n", 1,
-     hearsay_take, hearsay_read},
+    {"hearsay", hearsay_make, 1, JSON_PUBLISH, 1, hearsay_take, hearsay_read},
+    {"http", hearsay_make, 1, JSON_PUBLISH, 1, http_take, http_read},
     {"redis", redis_make, 1, "XADD bench * b %s\r\n", 2, redis_take, redis_read},
     {"jetstream", jetstream_make, 2, "PUB bench made 100\r\n%s\r\n", 2, jetstream_take,
      jetstream_read},
@@ -320,12 +379,13 @@ main(int argc, char **argv)
             kind = &kinds[i];
     messages = kind ? strtol(argv[4], NULL, 10) : 0;
     if (count < 1 || count > WORKERS_MAX || messages < FILL || messages % FILL != 0) {
-        fprintf(stderr, "usage: workers HOST PORT hearsay|redis|jetstream MESSAGES WORKERS\n"
+        fprintf(stderr, "usage: workers HOST PORTS hearsay|http|redis|jetstream MESSAGES WORKERS\n"
                         "1 to 64 workers, and thousands of messages\n");
         return 2;
     }
     host = argv[1];
-    port = argv[2];
+    for (char *rest = argv[2]; rest && port_count < PORTS_MAX;)
+        ports[port_count++] = strsep(&rest, ",");
     sem_init(&end, 0, 0);
     fill(kind);
     for (long i = 0; i < count; i++)

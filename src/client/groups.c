@@ -1,5 +1,5 @@
-/* groups.c - the calls of libhearsay for work groups: hearsay_group(), hearsay_take() and
- * hearsay_settle().
+/* groups.c - the calls of libhearsay for work groups: hearsay_group(), hearsay_take(),
+ * hearsay_settle() and hearsay_fail().
  *
  * Each call is one HTTP request below /groups/NAME (docs/reference/WORK.md), sent on the handle's
  * connection for publishing.  include/hearsay.h has their contracts. */
@@ -13,6 +13,7 @@
 #include <string.h>
 
 enum { NAME_BYTES_MAX = 64, PATH_BYTES = NAME_BYTES_MAX + 20, WAIT_S_MAX = 60 };
+enum { REASON_BYTES = 600 }; /* more than a broker keeps */
 
 /* Writes "/groups/GROUP" and then `verb` into `path`.  Returns false, and sets the handle's error
  * text, if `group` is not a valid name.  An unchecked name could turn the path into that of another
@@ -111,15 +112,15 @@ hearsay_take(struct hearsay *h, const char *group, int wait_s, struct hearsay_me
     return status;
 }
 
-enum hearsay_status
-hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsay_ending how,
-               int ms)
+static enum hearsay_status
+send_result(struct hearsay *h, const char *group, const char *id, enum hearsay_ending how, int ms,
+            const char *reason, bool is_final)
 {
     static const char *const verb[] = {"/done", "/fail", "/later", "/extend"};
     char                     path[PATH_BYTES], time[24];
-    struct hearsay_pair      param[4] = {{"id", id}};
-    /* handle_call() sends a request that has a `type` only once.  A retry at another broker would
-     * be useless, because that broker does not know this lease. */
+    struct hearsay_pair      param[6] = {{"id", id}};
+    /* handle_call() sends a request that has a `type` only once.  Without a token, a
+     * repeated call could end the next lease. */
     struct request_call what = {.method      = "POST",
                                 .path        = path,
                                 .param       = param,
@@ -137,6 +138,10 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
     if (ms > 0 && how != HEARSAY_DONE)
         param[what.param_count++] =
             (struct hearsay_pair){how == HEARSAY_EXTEND ? "lease" : "delay", time};
+    if (reason)
+        param[what.param_count++] = (struct hearsay_pair){"reason", reason};
+    if (is_final)
+        param[what.param_count++] = (struct hearsay_pair){"final", "1"};
     /* After a lost connection, another worker may have the message.  The token keeps this call from
      * ending or extending that worker's lease.  A broker of an older release knows only the number
      * of the attempt, and counts a late "done". */
@@ -148,4 +153,19 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
     enum hearsay_status status = handle_call(h, &what, &body, &n);
     handle_arm(h);
     return status;
+}
+
+enum hearsay_status
+hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsay_ending how,
+               int ms)
+{
+    return send_result(h, group, id, how, ms, NULL, false);
+}
+
+enum hearsay_status
+hearsay_fail(struct hearsay *h, const char *group, const char *id, const char *reason, int is_final)
+{
+    char cut[REASON_BYTES];
+    snprintf(cut, sizeof cut, "%s", reason ? reason : "");
+    return send_result(h, group, id, HEARSAY_FAIL, 0, reason ? cut : NULL, is_final != 0);
 }

@@ -808,16 +808,18 @@ sends_the_token_of_its_lease(void **state)
     const char *const answers[] = {
         "200 {\"messages\":[{\"id\":\"s-1\",\"topic\":\"t\",\"lamport\":1,\"body\":\"x\","
         "\"attempt\":1,\"lease_token\":\"8000000000100001\"}]}",
-        "200 {\"settled\":1}"};
+        "200 {\"settled\":1}", "200 {\"settled\":1}"};
     struct hearsay_message m;
     struct paper           a;
-    begin(&a, answers, 2);
+    begin(&a, answers, 3);
     struct hearsay *h = open_two(&a, &a);
     assert_int_equal(hearsay_take(h, "g", 0, &m, NULL), HEARSAY_OK);
     assert_int_equal(hearsay_settle(h, "g", "s-1", HEARSAY_DONE, 0), HEARSAY_OK);
+    assert_int_equal(hearsay_fail(h, "g", "s-1", "a+b", 1), HEARSAY_OK);
     hearsay_close(h);
     pthread_join(a.thread, NULL);
     assert_non_null(strstr(a.heard[1], "POST /groups/g/done?id=s-1&lease_token=8000000000100001 "));
+    assert_non_null(strstr(a.heard[2], "/fail?id=s-1&reason=a%2Bb&final=1&lease_token=8"));
 }
 
 int

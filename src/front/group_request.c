@@ -1,7 +1,6 @@
 #include "front/group_request.h"
 
 #include "base/digits.h"
-#include "base/mem.h"
 #include "base/text.h"
 #include "base/when.h"
 #include "core/topics/filter.h"
@@ -10,9 +9,11 @@
 #include "front/access.h"
 #include "front/front.h"
 #include "front/hook_group.h"
+#include "front/releases.h"
 #include "front/render.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -45,6 +46,9 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
     [GROUP_DELAY]       = "delay",
     [GROUP_ATTEMPT]     = "attempt",
     [GROUP_LEASE_TOKEN] = "lease_token",
+    [GROUP_REASON]      = "reason",
+    [GROUP_FINAL]       = "final",
+    [GROUP_GRACE]       = "grace",
 };
 
 /* ---- parameters ---- */
@@ -87,6 +91,14 @@ refuse_hook_group(struct group_refusal *w)
         w, 409, "hook_group",
         "this group belongs to a hook: change its section in the configuration file. "
         "Once no broker has the section, an administrator can remove the group");
+}
+
+/* Returns false, and fills *w, unless all members know pauses, rewinds and several filters. */
+static bool
+check_releases(const struct conn *c, struct group_refusal *w)
+{
+    const char *older = server_find_older_member(conn_server(c), RELEASE_0_5_0);
+    return !older || set_refusal(w, 409, "older_broker", older);
 }
 
 static bool
@@ -158,6 +170,25 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
     return NULL;
 }
 
+static void
+render_filters(const struct group *g, struct buf *out)
+{
+    struct str filter[FILTERS_MAX];
+    render_string(out, "topic", group_filter(g));
+    render(out, STR(",\"topics\":["));
+    for (uint32_t i = 0, count = group_split_filter(g, filter); i < count; i++) {
+        render(out, i > 0 ? STR(",") : STR(""));
+        render_text(out, filter[i]);
+    }
+    render(out, STR("]"));
+}
+
+static void
+render_paused(bool is_paused, struct buf *out)
+{
+    render(out, is_paused ? STR(",\"paused\":true") : STR(",\"paused\":false"));
+}
+
 void
 group_request_render_group(const struct group *g, struct buf *out)
 {
@@ -166,7 +197,8 @@ group_request_render_group(const struct group *g, struct buf *out)
     char                        time[WALL_TEXT_BYTES];
     render(out, STR("\"group\":"));
     render_text(out, group_name(g));
-    render_string(out, "topic", group_filter(g));
+    render_filters(g, out);
+    render_paused(group_is_paused(g), out);
     render_count(out, "lease_ms", o->lease_ms);
     render_count(out, "retry_ms", o->retry_ms);
     render_count(out, "attempts", o->attempts);
@@ -242,8 +274,8 @@ read_order(const struct group_request *request, const struct group *g, struct gr
 }
 
 static bool
-read_start(const struct server *s, const struct group_request *request,
-           struct group_definition *made, struct group_refusal *w)
+parse_start(const struct server *s, const struct group_request *request,
+            struct group_definition *made, struct group_refusal *w)
 {
     static const struct vector nothing = {0};
     struct str start = is_given(request, GROUP_START) ? request->given[GROUP_START] : STR("latest");
@@ -258,23 +290,63 @@ read_start(const struct server *s, const struct group_request *request,
              !(when_has_zone(start) && when_parse(start, server_wall(s), &made->since)))
         return refuse_parameter(
             w, "start must be latest, earliest, or a time such as 10m or 2026-01-02T15:04:05Z");
+    return true;
+}
+
+static bool
+read_start(const struct server *s, const struct group_request *request,
+           struct group_definition *made, struct group_refusal *w)
+{
+    if (!parse_start(s, request, made, w))
+        return false;
     return made->since.ms <= server_wall(s).ms ||
            refuse_parameter(w, "start lies ahead by this broker's clock: use latest to begin now");
 }
 
-static bool
-read_filter(const struct conn *c, const struct group_request *request, const struct group *g,
-            struct group_definition *made, struct group_refusal *w)
+static int
+compare_filters(const void *a, const void *b)
 {
-    if (!g && !is_given(request, GROUP_TOPIC))
+    return str_compare(*(const struct str *)a, *(const struct str *)b);
+}
+
+/* Writes the request's filters to `joined`, sorted, so that their order makes no difference. */
+static bool
+join_filters(const struct conn *c, const struct group_request *request, struct buf *joined,
+             struct group_refusal *w)
+{
+    struct group_request all = *request;
+    if (is_given(request, GROUP_TOPIC))
+        group_request_add_filter(&all, request->given[GROUP_TOPIC]);
+    if (all.filter_count > GROUP_FILTERS_MAX)
+        return set_refusal(w, 400, "bad_filter", "a group may have at most 15 filters");
+    qsort(all.filters, all.filter_count, sizeof *all.filters, compare_filters);
+    for (uint32_t i = 0; i < all.filter_count; i++) {
+        const char *problem = client_filter_problem(all.filters[i]);
+        if (problem)
+            return set_refusal(w, 400, "bad_filter", problem);
+        if (!conn_may_read_all(c, all.filters[i]))
+            return refuse_forbidden(w);
+        if (i == 0 || !str_eq(all.filters[i], all.filters[i - 1]))
+            buf_sayf(joined, "%s%.*s", i > 0 ? "\n" : "", STR_ARG(all.filters[i]));
+    }
+    return true;
+}
+
+/* made->filter may point into `room`. */
+static bool
+read_filters(const struct conn *c, const struct group_request *request, const struct group *g,
+             struct buf *room, struct group_definition *made, struct group_refusal *w)
+{
+    if (!join_filters(c, request, room, w))
+        return false;
+    if (!g && room->n == 0)
         return refuse_parameter(w, "a new group needs its topics: ?topic=FILTER");
-    made->filter = is_given(request, GROUP_TOPIC) ? request->given[GROUP_TOPIC] : group_filter(g);
-    const char *problem = client_filter_problem(made->filter);
-    if (problem)
-        return set_refusal(w, 400, "bad_filter", problem);
-    if (!conn_may_read_all(c, made->filter) || (g && !group_request_may_read(c, g)))
+    made->filter = room->n > 0 ? buf_str(room) : group_filter(g);
+    if (!g)
+        return !str_holds(made->filter, STR("\n")) || check_releases(c, w);
+    if (!group_request_may_read(c, g))
         return refuse_forbidden(w);
-    return !g || str_eq(made->filter, group_filter(g)) ||
+    return str_eq(made->filter, group_filter(g)) ||
            set_refusal(
                w, 409, "other_topic",
                "this group has other topics, which cannot change: remove it first, or choose "
@@ -306,9 +378,10 @@ has_room_for_group(const struct conn *c, struct str name, struct group_refusal *
 
 static bool
 read_definition(const struct conn *c, const struct group_request *request, const struct group *g,
-                struct group_definition *made, struct group_refusal *w)
+                struct buf *room, struct group_definition *made, struct group_refusal *w)
 {
-    const struct server *s = conn_server(c);
+    const struct server    *s = conn_server(c);
+    struct group_definition ignored;
     if (conn_is_viewer(c))
         return refuse_viewer(w);
     if (!group_name_is_valid(request->name))
@@ -322,8 +395,9 @@ read_definition(const struct conn *c, const struct group_request *request, const
         return group_request_may_read(c, g) ? refuse_hook_group(w) : refuse_forbidden(w);
     if (!server_may_group(s))
         return set_refusal(w, 409, "older_broker", GROUP_OLDER_BROKER);
-    if (!read_filter(c, request, g, made, w) || !read_options(request, &made->options, w) ||
-        !read_order(request, g, &made->options, w) || (!g && !read_start(s, request, made, w)))
+    if (!read_filters(c, request, g, room, made, w) || !read_options(request, &made->options, w) ||
+        !read_order(request, g, &made->options, w) ||
+        !(g ? parse_start(s, request, &ignored, w) : read_start(s, request, made, w)))
         return false;
     if (is_given(request, GROUP_PER_WORKER) && made->options.per_worker > 0 &&
         !server_may_limit_workers(s))
@@ -351,24 +425,73 @@ group_request_accepts(const struct server *s, struct str name, enum group_parame
            (made.options.per_worker == 0 || server_may_limit_workers(s));
 }
 
-enum err
-group_request_define(struct conn *c, const struct group_request *request, bool *is_new,
-                     struct group_refusal *refusal, uint64_t ref)
+static enum err
+define_group(struct conn *c, const struct group_request *request, struct buf *out,
+             struct group_refusal *refusal, uint64_t ref)
 {
-    const struct group     *g    = groups_find(server_groups(conn_server(c)), request->name);
-    struct group_definition made = {.name    = request->name,
-                                    .options = {.lease_ms  = LEASE_MS,
-                                                .retry_ms  = RETRY_MS,
-                                                .attempts  = ATTEMPTS,
-                                                .in_flight = IN_FLIGHT}};
-    *is_new                      = !g;
+    const struct group     *g       = groups_find(server_groups(conn_server(c)), request->name);
+    struct group_definition made    = {.name    = request->name,
+                                       .options = {.lease_ms  = LEASE_MS,
+                                                   .retry_ms  = RETRY_MS,
+                                                   .attempts  = ATTEMPTS,
+                                                   .in_flight = IN_FLIGHT}};
+    struct buf              filters = {0};
+    enum err                e;
+    render(out, g ? STR(",\"new\":false") : STR(",\"new\":true"));
     if (g)
         made.options = *group_options_of(g);
-    if (!read_definition(c, request, g, &made, refusal))
+    if (!read_definition(c, request, g, &filters, &made, refusal))
+        e = ERR_INVALID;
+    else if (g && options_are_equal(&made.options, group_options_of(g)))
+        e = ERR_NOTFOUND;
+    else
+        e = server_define_group(c, &made, ref);
+    buf_fini(&filters);
+    return e;
+}
+
+static enum err
+rewind_group(struct conn *c, const struct group *g, const struct group_request *request,
+             struct group_refusal *refusal, uint64_t ref)
+{
+    struct group_definition made = {.name        = group_name(g),
+                                    .filter      = group_filter(g),
+                                    .options     = *group_options_of(g),
+                                    .begins_anew = true};
+    if (!is_given(request, GROUP_START)) {
+        refuse_parameter(refusal, "a rewind needs start: earliest, latest, or a time such as 10m "
+                                  "or 2026-01-02T15:04:05Z");
         return ERR_INVALID;
-    if (g && options_are_equal(&made.options, group_options_of(g)))
-        return ERR_NOTFOUND;
+    }
+    if (!read_start(conn_server(c), request, &made, refusal) || !check_releases(c, refusal))
+        return ERR_INVALID;
     return server_define_group(c, &made, ref);
+}
+
+bool
+group_request_is_change_verb(struct str verb)
+{
+    return str_eq(verb, STR("pause")) || str_eq(verb, STR("resume")) || str_eq(verb, STR("rewind"));
+}
+
+enum err
+group_request_change(struct conn *c, struct str verb, const struct group_request *request,
+                     struct buf *out, struct group_refusal *refusal, uint64_t ref)
+{
+    render(out, STR("\"group\":"));
+    render_text(out, group_name_is_valid(request->name) ? request->name : STR(""));
+    if (verb.n == 0)
+        return define_group(c, request, out, refusal, ref);
+    const struct group *g      = group_request_find(c, request->name, GROUP_TO_WORK, refusal);
+    bool                pauses = str_eq(verb, STR("pause"));
+    if (!g || (pauses && !check_releases(c, refusal)))
+        return ERR_INVALID;
+    if (str_eq(verb, STR("rewind"))) {
+        render(out, STR(",\"rewound\":true"));
+        return rewind_group(c, g, request, refusal, ref);
+    }
+    render_paused(pauses, out);
+    return server_pause_group(c, g, pauses, ref);
 }
 
 /* ---- taking messages ---- */
@@ -377,13 +500,15 @@ bool
 group_request_read_take(const struct group_request *request, struct group_take *take,
                         struct group_refusal *refusal)
 {
-    uint64_t limit = 1, wait = WAIT_S;
+    uint64_t limit = 1, wait = WAIT_S, grace_ms = 0;
     if (!read_number(request, GROUP_LIMIT, LIMIT_MAX, &limit))
         return refuse_parameter(refusal, "limit must be a number from 1 to 1000");
     if (is_given(request, GROUP_WAIT) &&
         (!str_to_u64(request->given[GROUP_WAIT], &wait) || wait > WAIT_S_MAX))
         return refuse_parameter(refusal, "wait must be a number of seconds from 0 to 60");
-    *take = (struct group_take){(uint32_t)limit, wait > 0 ? wait * 1000 : AT_ONCE_MS};
+    if (!read_ms(request, GROUP_GRACE, &grace_ms))
+        return refuse_parameter(refusal, "grace must be a time up to 1d");
+    *take = (struct group_take){(uint32_t)limit, wait > 0 ? wait * 1000 : AT_ONCE_MS, grace_ms};
     return true;
 }
 
@@ -429,22 +554,19 @@ read_id(struct str text, struct str before, struct mark *m)
     return str_to_u64((struct str){text.p + DASH + 1, text.n - DASH - 1}, &m->seq);
 }
 
-/* Parses a comma-separated list of ids into a new array, which the caller frees with mem_free()
- * even after a failure.  Returns the number of ids, or 0 if the list is empty or one id is not
- * valid. */
-static size_t
-read_ids(struct str ids, struct mark **marks)
+/* Adds a comma-separated list of ids to the result.  Returns false if the list is empty or one id
+ * is not valid. */
+static bool
+read_ids(struct str ids, struct group_result *r)
 {
     struct str  one, before = {0};
-    struct mark m     = {0};
-    size_t      count = 0;
-    *marks            = mem_new((ids.n / ID_BYTES_MIN + 1) * sizeof **marks);
+    struct mark m = {0};
     for (; str_next_item(&ids, &one); before = one) {
         if (!read_id(one, before, &m))
-            return 0;
-        (*marks)[count++] = m;
+            return false;
+        r->marks[r->count++] = m;
     }
-    return count;
+    return r->count > 0;
 }
 
 bool
@@ -454,99 +576,108 @@ group_request_is_settle_verb(struct str verb)
            str_eq(verb, STR("extend"));
 }
 
-bool
-group_request_has_unleased(const struct group *g, const struct group_request *request)
+static bool
+read_result(struct str verb, const struct group_request *request, struct group_result *r,
+            struct group_refusal *w)
 {
-    struct mark             *marks;
-    struct group_worker_load hand;
-    size_t                   count        = read_ids(request->ids, &marks);
-    bool                     has_unleased = false;
-    for (size_t i = 0; i < count && !has_unleased; i++)
-        has_unleased = !group_lease_holder(g, marks[i], &hand) && !group_is_done(g, marks[i]);
-    mem_free(marks);
-    return has_unleased;
+    uint64_t delay_ms = UINT64_MAX, lease_ms = 0;
+    bool     is_final = false;
+    if (!read_ms(request, GROUP_DELAY, &delay_ms) || !read_ms(request, GROUP_LEASE, &lease_ms))
+        return refuse_parameter(w, "delay and lease must be times up to 1d");
+    if (!read_number(request, GROUP_ATTEMPT, UINT32_MAX, &r->attempt))
+        return refuse_parameter(w, "attempt must be the number that came with the messages");
+    if (!read_token(request, &r->token))
+        return refuse_parameter(w, "lease_token must be the text that came with the messages");
+    if (is_given(request, GROUP_FINAL) && !text_to_flag(request->given[GROUP_FINAL], &is_final))
+        return refuse_parameter(w, "final must be 0 or 1");
+    r->verb = str_eq(verb, STR("done"))     ? VERB_DONE
+              : str_eq(verb, STR("later"))  ? VERB_LATER
+              : str_eq(verb, STR("extend")) ? VERB_EXTEND
+              : is_final                    ? VERB_FAIL_FINALLY
+                                            : VERB_FAIL;
+    r->ms   = r->verb == VERB_EXTEND ? lease_ms : delay_ms;
+    group_result_set_reason(r, request->given[GROUP_REASON]);
+    return read_ids(request->ids, r) ||
+           refuse_parameter(w, "id must be the ids of messages, with commas between them");
 }
 
-static void
-refuse_not_leased(const struct group *g, struct group_settled *s, uint32_t count, struct mark first)
+bool
+group_request_read_result(const struct conn *c, const struct group *g, struct str verb,
+                          const struct group_request *request, struct group_result *result,
+                          struct group_refusal *refusal)
 {
-    char                     id[MARK_TEXT_BYTES], more[32] = "";
-    struct group_worker_load hand;
-    mark_text(first, id);
+    group_result_init(result, g, request->ids.n / ID_BYTES_MIN + 1);
+    if (!read_result(verb, request, result, refusal)) {
+        group_result_fini(result);
+        return false;
+    }
+    /* "done" counts even if the lease has passed to another worker. */
+    result->worker = result->verb == VERB_DONE ? 0 : server_group_worker(c);
+    return true;
+}
+
+bool
+group_request_settle(const struct conn *c, struct group *g, struct group_result *result)
+{
+    group_apply_result(g, result, server_now(conn_server(c)));
+    return group_result_count_below(result, VERDICT_STORING) == 0;
+}
+
+/* `first` is the index of the first message that was refused. */
+static bool
+refuse_not_leased(const struct group_answers *a, uint32_t first, struct group_refusal *w)
+{
+    const struct group_worker_info *by = a->workers->at;
+    struct mark                     m  = a->result->marks[first];
+    uint32_t count                     = group_result_count_below(a->result, VERDICT_DONE_BEFORE);
+    bool     is_taken                  = a->result->verdicts[first] == VERDICT_TAKEN;
+    bool     has_name =
+        is_taken && a->workers->count > 0 && m.stream == a->held.stream && m.seq == a->held.seq;
+    char id[MARK_TEXT_BYTES], more[32] = "";
+    mark_text(m, id);
     if (count > 1)
         snprintf(more, sizeof more, " (and %u more)", count - 1);
-    s->first = first;
-    set_refusal(&s->not_leased, 409, "not_leased", "");
-    if (group_lease_holder(g, first, &hand))
-        snprintf(s->not_leased.why, sizeof s->not_leased.why,
-                 "your lease of the message %s%s has ended", id, more);
+    set_refusal(w, 409, has_name && a->has_older_holder ? "older_broker" : "not_leased", "");
+    if (has_name && a->has_older_holder)
+        snprintf(w->why, sizeof w->why,
+                 "the broker %s has the message %s%s, and runs an older release (0.4.0 or "
+                 "earlier) that accepts no result from another broker: settle it there",
+                 by->broker, id, more);
+    else if (has_name)
+        snprintf(w->why, sizeof w->why,
+                 "your lease of the message %s%s has ended: %s at the broker %s has it", id, more,
+                 by->name[0] != '\0' ? by->name : "a worker", by->broker);
+    else if (is_taken)
+        snprintf(w->why, sizeof w->why, "your lease of the message %s%s has ended", id, more);
     else
-        snprintf(s->not_leased.why, sizeof s->not_leased.why,
-                 "no worker of this broker has the message %s%s", id, more);
+        snprintf(w->why, sizeof w->why,
+                 "no worker of a reachable broker has the message %s%s: its lease has ended", id,
+                 more);
+    return false;
+}
+
+bool
+group_request_check_answers(const struct group_answers *answers, struct group_refusal *refusal)
+{
+    uint32_t first = group_result_first_below(answers->result, VERDICT_DONE_BEFORE);
+    if (answers->err == ERR_FULL)
+        return set_refusal(refusal, 507, "disk_full",
+                           "this broker cannot store results, and has given up its leases: take "
+                           "messages at another broker");
+    if (answers->err == ERR_REFUSED)
+        return set_refusal(refusal, 503, "stopping", "this broker is stopping: use another one");
+    if (answers->err != ERR_OK)
+        return set_refusal(refusal, 503, "outcome_unknown",
+                           "the broker that has the lease has not confirmed the result: repeat "
+                           "the call, with its lease_token");
+    return first == answers->result->count || refuse_not_leased(answers, first, refusal);
 }
 
 void
-group_request_name_holder(const struct group_workers *workers, struct group_refusal *w)
+group_request_render_result(const struct group_result *result, struct buf *out)
 {
-    const struct group_worker_info *by = workers->at;
-    size_t                          n  = strlen(w->why);
-    if (workers->count > 0)
-        snprintf(w->why + n, sizeof w->why - n, ": %s at the broker %s has it", by->name,
-                 by->broker);
-    else
-        snprintf(w->why + n, sizeof w->why - n,
-                 ", and no other that is in reach: its lease has ended");
-}
-
-bool
-group_request_settle(const struct conn *c, struct group *g, struct str verb,
-                     const struct group_request *request, struct group_settled *s,
-                     struct group_refusal *refusal)
-{
-    struct mono         now     = server_now(conn_server(c));
-    bool                extends = str_eq(verb, STR("extend"));
-    struct group_ending how     = {GROUP_DONE, UINT64_MAX, "its worker refused it"};
-    uint64_t            lease = 0, attempt = 0, token = 0;
-    /* "done" counts even if the lease has passed to another worker. */
-    uint64_t     worker  = str_eq(verb, STR("done")) ? 0 : server_group_worker(c);
-    uint32_t     unknown = 0;
-    struct mark *marks, first = {0};
-    if (str_eq(verb, STR("fail")) || str_eq(verb, STR("later")))
-        how.end = str_eq(verb, STR("fail")) ? GROUP_FAILED : GROUP_LATER;
-    *s = (struct group_settled){0};
-    if (!read_ms(request, GROUP_DELAY, &how.delay_ms) || !read_ms(request, GROUP_LEASE, &lease))
-        return refuse_parameter(refusal, "delay and lease must be times up to 1d");
-    if (!read_number(request, GROUP_ATTEMPT, UINT32_MAX, &attempt))
-        return refuse_parameter(refusal, "attempt must be the number that came with the messages");
-    if (!read_token(request, &token))
-        return refuse_parameter(refusal,
-                                "lease_token must be the text that came with the messages");
-    size_t count = read_ids(request->ids, &marks);
-    for (size_t i = 0; i < count; i++) {
-        struct mark m       = marks[i];
-        bool        is_late = group_is_taken_over(g, m, attempt, worker) ||
-                       (token != 0 && group_is_token_outdated(g, m, token));
-        enum err e = is_late   ? ERR_NOTFOUND
-                     : extends ? group_extend(g, m, lease, now)
-                               : group_settle(g, m, &how, now);
-        s->done += e == ERR_OK;
-        s->already += e == ERR_STALE;
-        if (e == ERR_NOTFOUND && unknown++ == 0)
-            first = m;
-    }
-    mem_free(marks);
-    if (count == 0)
-        return refuse_parameter(refusal,
-                                "id must be the ids of messages, with commas between them");
-    const struct readiness ready =
-        unknown > 0 ? server_readiness(conn_server(c)) : (struct readiness){0};
-    if (ready.is_relieved && !ready.accepts_publishes) {
-        set_refusal(refusal, 507, "disk_full",
-                    "this broker cannot store results, and has given up its leases: take messages "
-                    "at another broker");
-        return false;
-    }
-    if (unknown > 0)
-        refuse_not_leased(g, s, unknown, first);
-    return true;
+    uint32_t already = group_result_count_below(result, VERDICT_STORING);
+    render(out, STR("\"settled\":"));
+    render_u64(out, result->count - already);
+    render_count(out, "already_done", already);
 }

@@ -1,6 +1,6 @@
 /* group_request.h - the requests that clients send to work groups (docs/reference/WORK.md).
  *
- * HTTP and JSON sockets offer the same operations on a work group: define it, show it, take
+ * HTTP and JSON sockets offer the same operations on a work group: change it, show it, take
  * messages, and settle them, which means to report their result.  This module holds the part that
  * both share, so that their defaults, limits and error messages are the same.
  *
@@ -34,18 +34,33 @@ enum group_parameter {
     GROUP_DELAY,
     GROUP_ATTEMPT,
     GROUP_LEASE_TOKEN,
+    GROUP_REASON,
+    GROUP_FINAL,
+    GROUP_GRACE,
     GROUP_PARAMETERS
 };
 
 /* The name under which clients send each parameter. */
 extern const char *const group_parameter_name[GROUP_PARAMETERS];
 
+enum { GROUP_FILTERS_MAX = FILTERS_MAX - 1 }; /* a group also reads its "$again/" topics */
+
 /* A client's request.  Start with all zeros; the strings are borrowed from the front. */
 struct group_request {
     struct str name;                    /* the name of the group */
     struct str given[GROUP_PARAMETERS]; /* `p` is NULL if the parameter was not given */
     struct str ids;                     /* the messages to settle: ids separated by commas */
+    /* Filters in addition to given[GROUP_TOPIC]; there is room for one too many. */
+    struct str filters[GROUP_FILTERS_MAX + 1];
+    uint32_t   filter_count;
 };
+
+static inline void
+group_request_add_filter(struct group_request *request, struct str filter)
+{
+    if (request->filter_count <= GROUP_FILTERS_MAX)
+        request->filters[request->filter_count++] = filter;
+}
 
 /* The reason why a request is refused.  Status 403 means that the client may not read all topics of
  * the group, or is a viewer. */
@@ -74,34 +89,40 @@ void group_request_render_group(const struct group *g, struct buf *out);
  * that they can follow the output of group_request_render_group(). */
 void group_request_render_workers(const struct group_workers *workers, struct buf *out);
 
-/* Returns true if group_request_define() accepts this value of a parameter from GROUP_TOPIC to
+/* Returns true if group_request_change() accepts this value of a parameter from GROUP_TOPIC to
  * GROUP_ORDERED_BY for the group `name`.  It does not check the client's rights. */
 bool group_request_accepts(const struct server *s, struct str name, enum group_parameter p,
                            struct str value);
 
-/* Creates the group, or changes the options that the request gives.  A new group needs "topic".  An
- * existing group ignores "start", and refuses a different "topic" or "ordered_by".  Whatever the
- * result, *is_new tells whether the group was missing before the call.
+/* Returns true if `verb` is "pause", "resume" or "rewind". */
+bool group_request_is_change_verb(struct str verb);
+
+/* Carries out such a verb.  With an empty verb, it creates the group, or changes the options that
+ * the request gives.  A new group needs a filter.  An existing group ignores a valid "start", and
+ * refuses other filters or another "ordered_by".  The members of the answer are appended to `out`;
+ * the front sends them after server_spread_change().
  *
- *   OK        The definition was published, and the server will call the front's answer(ref).
- *             The change takes effect only when the definition is stored.
+ *   OK        The record was published, and the server will call the front's answer(ref).
+ *             The change takes effect only when the record is stored.
  *   NOTFOUND  The group already has these options.  This is a success, but no callback follows.
  *   INVALID   The request is refused with *refusal.
  *
  * Other errors, including BUSY, are those of server_publish(), and do not fill *refusal. */
-MUST_USE enum err group_request_define(struct conn *c, const struct group_request *request,
-                                       bool *is_new, struct group_refusal *refusal, uint64_t ref);
+MUST_USE enum err group_request_change(struct conn *c, struct str verb,
+                                       const struct group_request *request, struct buf *out,
+                                       struct group_refusal *refusal, uint64_t ref);
 
 /* The parameters of a request for messages. */
 struct group_take {
-    uint32_t limit;   /* the most messages to hand out */
-    uint64_t wait_ms; /* how long to wait for the first message */
+    uint32_t limit;    /* the most messages to hand out */
+    uint64_t wait_ms;  /* how long to wait for the first message */
+    uint64_t grace_ms; /* for server_group_set_grace() */
 };
 
-/* Reads the parameters "limit" (1 to 1000, default 1) and "wait" (0 to 60, default 30) into *take.
- * "wait" is a whole number of seconds, without a unit.  A wait of 0 becomes 200 ms, because asking
- * the coordinator takes time.  If a parameter is not valid, returns false, fills *refusal (status
- * 400) and leaves *take unchanged. */
+/* Reads the parameters "limit" (1 to 1000, default 1), "grace" and "wait" (0 to 60, default 30)
+ * into *take. "wait" is a whole number of seconds, without a unit.  A wait of 0 becomes 200 ms,
+ * because asking the coordinator takes time.  If a parameter is not valid, returns false, fills
+ * *refusal (status 400) and leaves *take unchanged. */
 bool group_request_read_take(const struct group_request *request, struct group_take *take,
                              struct group_refusal *refusal);
 
@@ -110,66 +131,30 @@ bool group_request_read_take(const struct group_request *request, struct group_t
 void group_request_render_lease(const struct conn *c, uint64_t group, struct mark m,
                                 uint32_t attempt, struct buf *out);
 
-/* The result of group_request_settle(). */
-struct group_settled {
-    /* Despite its name, `done` counts the messages to which any of the four verbs was applied.
-     * `already` counts the messages that the group had finished before this request. */
-    uint64_t done, already;
-    /* Has status 409 if some messages were rejected for lack of a lease, and otherwise 0. */
-    struct group_refusal not_leased;
-    struct mark          first; /* the first of the rejected messages */
-};
-
-/* Applies `verb` to each message in request->ids, and overwrites *s with the results:
- *
- *   "done"    The work succeeded.
- *   "fail"    The attempt failed, and counts towards the group's "attempts".
- *   "later"   The worker gives the message back, and no attempt is counted.
- *   "extend"  The lease now ends after the parameter "lease", by default the group's own.
- *
- * After "fail" and "later", the parameter "delay" says when the message is handed out again; by
- * default the delay follows from the group's "retry".
- *
- * A message that is not finished yet is rejected (s->not_leased) in these cases:
- *
- *   - No worker of this broker holds it.
- *   - The request has the parameter "attempt", and the current lease belongs to another attempt.
- *   - The request has the parameter "lease_token", and the current lease has another token.
- *   - The verb is not "done", the connection has a worker id (server_group_worker()), and another
- *     worker holds the message in its second or a later attempt.
- *   - The verb is "extend", and the message has been settled already.
- *
- * In all other cases the verb is applied, even if the lease belongs to another worker.
- *
- * The caller must have checked `verb` with group_request_is_settle_verb().  Because settling cannot
- * be undone, server_group_has_room() must also have confirmed that the server can accept a write.
- * The function returns false and fills *refusal if a parameter or an id is not valid, or if there
- * is no id; no message has changed then.
- *
- * After true, the changes are only in memory, and the front continues in one of these ways:
- *
- *   - s->not_leased.status is not 0: the other messages are settled all the same, and the server
- *     stores their results by itself.  Pass &s->first to server_find_workers(), and complete the
- *     refusal with group_request_name_holder().
- *   - Otherwise, if s->done > 0, call server_group_write() to learn when the results are on disk.
- *   - Otherwise there is nothing to store, and the front answers at once. */
-bool group_request_settle(const struct conn *c, struct group *g, struct str verb,
-                          const struct group_request *request, struct group_settled *s,
-                          struct group_refusal *refusal);
-
 /* Returns true if `verb` is "done", "fail", "later" or "extend". */
 bool group_request_is_settle_verb(struct str verb);
 
-/* Returns true if one of request->ids is neither leased to a worker of this broker nor finished, so
- * that group_request_settle() would set `not_leased`.  After false, group_request_settle() may
- * still reject a message for one of its other reasons.  Also returns false if an id is not valid.
- * Changes nothing. */
-bool group_request_has_unleased(const struct group *g, const struct group_request *request);
+/* Reads a request with such a verb into *result, which the caller frees with group_result_fini().
+ * If a parameter or an id is not valid, or if there is no id, the function returns false, fills
+ * *refusal, and leaves nothing to free.
+ *
+ * Settling cannot be undone, so the front asks server_group_has_room() first.  If
+ * group_request_settle() then returns true, the front calls server_group_write(), and otherwise
+ * server_forward_result(). */
+bool group_request_read_result(const struct conn *c, const struct group *g, struct str verb,
+                               const struct group_request *request, struct group_result *result,
+                               struct group_refusal *refusal);
 
-/* Appends to the sentence in *not_leased which worker holds the message, or that no reachable
- * worker does.  `workers` is the result of server_find_workers() for that message. */
-void group_request_name_holder(const struct group_workers *workers,
-                               struct group_refusal       *not_leased);
+/* Applies the result to this broker's leases.  Returns true if that has settled all messages. */
+bool group_request_settle(const struct conn *c, struct group *g, struct group_result *result);
+
+/* Returns true if server_forward_result() has left no message unsettled.  Otherwise it fills
+ * *refusal; the other messages of the result are settled all the same. */
+bool group_request_check_answers(const struct group_answers *answers,
+                                 struct group_refusal       *refusal);
+
+/* Appends "settled" and "already_done" to `out` as JSON members, without a comma at either end. */
+void group_request_render_result(const struct group_result *result, struct buf *out);
 
 /* Returns true if the connection may read all topics of the group. */
 bool group_request_may_read(const struct conn *c, const struct group *g);

@@ -8,6 +8,7 @@
  *   2. The worker reports each result, and the front "settles" the message in memory
  *      (group_request.h).
  *   3. server_group_write() stores the results, and the front's answer() acknowledges them.
+ *      If another broker holds a message, server_forward_result() takes the place of this step.
  *
  * A message that is not settled before its lease ends is handed out again.  A `uint64_t group`
  * below is the id of a group, as group_id() returns it.
@@ -17,7 +18,7 @@
 #ifndef FRONT_GROUPS_H
 #define FRONT_GROUPS_H
 
-#include "core/groups/groups.h"
+#include "core/groups/groups_result.h"
 
 struct conn;
 struct server;
@@ -57,7 +58,7 @@ uint64_t server_group_owner(const struct conn *c);
 
 /* Publishes the record that creates or changes a group, or removes it if made->ends is set.  The
  * function checks nothing.  The caller must check server_may_group(), validate *made, and check the
- * limits on the number of groups, as group_request_define() does.
+ * limits on the number of groups, as group_request_change() does.
  *
  * The results are those of server_publish() (publish.h).  After OK, the server calls the front's
  * answer(ref).  After BUSY, the front tries again after resume().  FULL means that the disk is
@@ -67,6 +68,10 @@ uint64_t server_group_owner(const struct conn *c);
  * at once. */
 MUST_USE enum err server_define_group(struct conn *c, const struct group_definition *made,
                                       uint64_t ref);
+
+/* Publishes the record that pauses or resumes the group, with the same results. */
+MUST_USE enum err server_pause_group(struct conn *c, const struct group *g, bool pauses,
+                                     uint64_t ref);
 
 /* ---- taking messages ---- */
 
@@ -90,6 +95,9 @@ typedef bool group_given(struct conn *c, uint64_t group, const struct entry *e, 
 void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                        group_given *given);
 
+/* Lets the leases of a bound connection outlast it by `ms`.  Call it after server_group_wait(). */
+void server_group_set_grace(struct conn *c, uint64_t ms);
+
 /* Cancels the connection's wait for the group with this id, or its only wait if `group` is 0.
  * Returns true if the wait is cancelled or there was none; given() is then not called again, not
  * even with NULL.  Returns false if messages are or may be on their way.  The wait then continues,
@@ -104,7 +112,7 @@ bool server_group_awaits(const struct conn *c, const struct group *g);
  * has ended, but before the front could send the messages. */
 void server_group_return_unseen(struct conn *c, uint64_t group, struct mono since);
 
-/* ---- listing workers ---- */
+/* ---- asking the other brokers (server/dispatch/questions.h) ---- */
 
 enum { GROUP_WORKERS_SHOWN_MAX = 100, GROUP_BROKER_BYTES = HOST_BYTES_MAX + 8 };
 
@@ -123,14 +131,31 @@ struct group_workers {
     struct group_worker_info at[GROUP_WORKERS_SHOWN_MAX];
 };
 
-/* Receives the result of server_find_workers(), which is borrowed for the call. */
-typedef void group_workers_found(struct conn *c, const struct group_workers *workers);
+struct group_answers {
+    const struct group_workers *workers;
+    /* The rest belongs to server_forward_result(), whose `workers` hold the message `held`. */
+    const struct group_result *result;
+    struct mark                held;
+    bool                       has_older_holder; /* a broker that accepts no forwarded results */
+    /* OK if the verdicts are final.  Otherwise the worker should try again: a broker or a disk has
+     * not answered (UNKNOWN), this broker cannot store (FULL), or it is stopping (REFUSED). */
+    enum err err;
+};
 
-/* Asks all reachable brokers for their workers of the group.  The server calls found() in a later
- * turn, unless the connection ends first.  If `of` is not NULL, only the worker that holds this
- * message is listed. */
-void server_find_workers(struct conn *c, const struct group *g, const struct mark *of,
-                         group_workers_found *found);
+/* Each of the next three functions leads to one such call, unless the connection ends first.  The
+ * call never comes from inside the function, and only borrows the answers. */
+typedef void group_answered(struct conn *c, const struct group_answers *answers);
+
+/* Asks all reachable brokers for their workers of the group. */
+void server_find_workers(struct conn *c, const struct group *g, group_answered *answered);
+/* Waits until they have applied this stored record, or the group's definition if it is NULL.  A
+ * front may call this inside answer(). */
+void server_spread_change(struct conn *c, uint64_t group, const struct mark *record,
+                          group_answered *answered);
+/* Settles the messages that group_apply_result() has left, and waits until the whole result is
+ * stored.  The function takes *result over, and zeroes it. */
+void server_forward_result(struct conn *c, const struct group *g, struct group_result *result,
+                           group_answered *answered);
 
 /* ---- settling messages ---- */
 
@@ -142,10 +167,10 @@ uint64_t server_group_worker(const struct conn *c);
 /* Tells a front whether to settle messages now or to wait.  The front asks before each request that
  * settles messages, because settling cannot be undone.
  *
- * Returns true if the server can accept a publish now.  The result is also true if the disk is full
- * or has failed, or if the broker is stopping: waiting would not help, and server_group_write()
- * reports the error.  The function reserves nothing, so server_group_write() can still return BUSY,
- * for example if it has to publish a snapshot first.
+ * Returns true if the server can accept a publish, and forward a result, now.  The result is also
+ * true if the disk is full or has failed, or if the broker is stopping: waiting would not help, and
+ * server_group_write() reports the error.  The function reserves nothing, so server_group_write()
+ * can still return BUSY, for example if it has to publish a snapshot first.
  *
  * False has the meaning of BUSY (front.h).  The front keeps the request, and the server calls its
  * resume() when the front should try again. */
@@ -158,12 +183,13 @@ MUST_USE enum err server_group_write(struct conn *c, struct group *g, uint64_t r
 
 /* ---- for MQTT, whose workers get no answer when they settle a message ---- */
 
-/* Returns true if a group with this name and exactly this topic filter exists. */
+/* Returns true if a group with this name and exactly this topic filter exists.  If the group has
+ * several filters, `filter` has to cover them all. */
 bool server_has_group(const struct server *s, struct str name, struct str filter);
 
 /* Calls server_group_wait() with `is_bound` for the group whose name is `group`.  Does nothing if
- * there is no such group, or if the connection is waiting for it already.  `worker` is copied, and
- * is the name under which lists show the connection.
+ * there is no such group, or if the connection is waiting for it already or holds a suspect.
+ * `worker` is copied, and is the name under which lists show the connection.
  *
  * The front is expected to send each message as soon as given() receives it.  So, unlike with
  * server_group_wait(), the client is assumed to have seen these messages even if the connection

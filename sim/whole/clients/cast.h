@@ -30,16 +30,17 @@ extern struct cast cast;
 void troupe_sessions(void); /* talkers.c */
 void troupe_shares(void);
 void troupe_house(void);
-void troupe_devices(void); /* devices.c */
-void troupe_jobs(void);    /* workers.c */
-void troupe_posts(void);   /* posters.c */
-void troupe_flows(void);   /* flows.c */
-void troupe_bridges(void); /* bridges.c */
-void troupe_meters(void);  /* meters.c */
-void troupe_rooms(void);   /* rooms.c */
-void troupe_editors(void); /* editors.c */
-void troupe_logins(void);  /* admins.c */
-void troupe_probes(void);  /* probes.c */
+void troupe_devices(void);  /* devices.c */
+void troupe_jobs(void);     /* workers.c */
+void troupe_posts(void);    /* posters.c */
+void troupe_flows(void);    /* flows.c */
+void troupe_bridges(void);  /* bridges.c */
+void troupe_meters(void);   /* meters.c */
+void troupe_rooms(void);    /* rooms.c */
+void troupe_balanced(void); /* workers.c */
+void troupe_editors(void);  /* editors.c */
+void troupe_logins(void);   /* admins.c */
+void troupe_probes(void);   /* probes.c */
 
 /* These append the sections that a troupe needs, before the brokers start. */
 void flows_configure(struct buf *sections);

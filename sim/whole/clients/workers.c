@@ -1,4 +1,5 @@
-/* The workers of a plain and of an ordered group, over HTTP and MQTT. */
+/* The workers of a plain and of an ordered group, over HTTP and MQTT.  The troupe "balanced"
+ * has HTTP workers behind a load balancer, whose requests each reach any broker. */
 #include "sim/whole/clients/agent.h"
 
 #include "base/mem.h"
@@ -32,7 +33,7 @@ struct worker {
     char     request[360];
 };
 
-static bool has_groups;
+static bool has_groups, is_balanced;
 
 bool
 workers_succeed(const struct message *job)
@@ -44,6 +45,8 @@ static void
 send_request(void *worker)
 {
     struct worker *w = worker;
+    if (is_balanced)
+        w->broker = cast_any_broker();
     caller_request(&w->caller, w->broker, w->request, STR(""), ANSWER_MS);
 }
 
@@ -221,7 +224,7 @@ on_answer(void *worker)
 static void
 add_worker(bool is_ordered)
 {
-    if (world_chance(25)) {
+    if (!is_balanced && world_chance(25)) {
         char          filter[32];
         struct agent *a  = agent_new("worker", ROLE_WORKER);
         a->version       = MQTT_5;
@@ -234,8 +237,8 @@ add_worker(bool is_ordered)
     struct worker *w = mem_new(sizeof *w);
     w->client        = cast_add_client("worker", ROLE_WORKER);
     w->is_ordered    = is_ordered;
-    w->holds         = world_chance(30);
-    w->is_loyal      = world_chance(50);
+    w->holds         = !is_balanced && world_chance(30);
+    w->is_loyal      = !is_balanced && world_chance(50);
     w->broker        = cast_any_broker();
     cast_init_caller(&w->caller, w->client, on_answer, w);
     take(w);
@@ -264,6 +267,13 @@ troupe_jobs(void)
     posters_add(MESSAGE_JOB, 0, 400);
     for (uint32_t key = 0; key < 2; key++)
         posters_add(MESSAGE_ORDERED_JOB, key, 900);
+}
+
+void
+troupe_balanced(void)
+{
+    is_balanced = true;
+    troupe_jobs();
 }
 
 uint32_t

@@ -32,8 +32,8 @@ static const struct troupe troupes[] = {
     {"posts", troupe_posts, 2},       {"logins", troupe_logins, 2},
     {"probes", troupe_probes, 1},     {"house", troupe_house, 4},
     {"meters", troupe_meters, 0},     {"rooms", troupe_rooms, 0},
-    {"editors", troupe_editors, 0},   {"flows", troupe_flows, 0},
-    {"bridges", troupe_bridges, 0},
+    {"editors", troupe_editors, 0},   {"balanced", troupe_balanced, 0},
+    {"flows", troupe_flows, 0},       {"bridges", troupe_bridges, 0},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
@@ -63,7 +63,7 @@ choose_troupes(const struct plan *plan)
             world_violation("preparation",
                             "there are no clients \"%.*s\"; use sessions, shares, "
                             "devices, jobs, posts, logins, probes, house, meters, rooms, editors, "
-                            "flows or bridges",
+                            "balanced, flows or bridges",
                             STR_ARG(name));
         chosen |= 1u << i;
     }

@@ -88,7 +88,7 @@ open_body(const struct hearsay_message *m)
 
 /* Starts the program with `body` as its standard input.  Returns 0, or an errno value. */
 static int
-spawn_program(char *const words[], int body, char **environment, pid_t *pid)
+spawn_program(char *const words[], int body, int errors, char **environment, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t          as;
@@ -98,6 +98,8 @@ spawn_program(char *const words[], int body, char **environment, pid_t *pid)
     sigemptyset(&none);
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, body, STDIN_FILENO);
+    if (errors != STDERR_FILENO)
+        posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO);
     posix_spawnattr_init(&as);
     posix_spawnattr_setsigmask(&as, &none);
     posix_spawnattr_setflags(&as, POSIX_SPAWN_SETSIGMASK);
@@ -108,7 +110,8 @@ spawn_program(char *const words[], int body, char **environment, pid_t *pid)
 }
 
 pid_t
-execute_start(char *const words[], const struct hearsay_message *m, char why[EXECUTE_WHY_BYTES])
+execute_start(char *const words[], const struct hearsay_message *m, int errors,
+              char why[EXECUTE_WHY_BYTES])
 {
     pid_t pid;
     int   body = open_body(m);
@@ -117,7 +120,7 @@ execute_start(char *const words[], const struct hearsay_message *m, char why[EXE
         return 0;
     }
     char **environment = make_environment(m);
-    int    problem     = spawn_program(words, body, environment, &pid);
+    int    problem     = spawn_program(words, body, errors, environment, &pid);
     free_environment(environment);
     close(body);
     if (problem == 0)
@@ -142,7 +145,7 @@ execute_shell(const char *command, const struct hearsay_message *m, char why[EXE
     char *const words[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char[]){"--"},
                            (char *)(uintptr_t)command, NULL};
     int         status  = 0;
-    pid_t       pid     = execute_start(words, m, why);
+    pid_t       pid     = execute_start(words, m, STDERR_FILENO, why);
     if (pid == 0)
         return false;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)

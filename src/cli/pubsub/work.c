@@ -3,8 +3,9 @@
  *
  * Each of the --jobs workers is a process with its own connection.  A worker takes one message,
  * runs the command, and reports the result: "done" for exit code 0, "later" for 75, and "fail"
- * otherwise.  While the command runs, the worker extends the message's lease over the same
- * connection.  If that connection breaks, the broker gives the message to another worker.
+ * otherwise.  While the command runs, the worker extends the message's lease.  If its connection
+ * ends, the broker gives the message to another worker, but only after a grace: a proxy may close
+ * its connection to the broker at any time, and the next extension then arrives on another one.
  *
  * SIGTERM, SIGINT and SIGHUP are blocked while a command runs, so a worker finishes its message
  * before it exits. */
@@ -12,6 +13,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "cli/cli.h"
+#include "cli/pubsub/error_tail.h"
 #include "cli/pubsub/execute.h"
 #include "cli/print/plain.h"
 #include "cli/print/view.h"
@@ -28,10 +30,11 @@
 #include <unistd.h>
 
 #define NAME "work"
+#define TAKE_FORM "hold=1&grace=4s" /* the grace spans several EXTEND_MS */
 
 enum {
     JOBS_MAX            = 64,
-    EXTEND_MS           = 5000,  /* longest interval between extensions of a lease */
+    EXTEND_MS           = 1000,  /* longest interval between extensions of a lease */
     FIRST_EXTEND_MS     = 30,    /* delay of the first extension; fast commands need none */
     ANSWER_MS           = 45000, /* must exceed the 30 s for which a take waits */
     RETRY_S             = 1,
@@ -52,6 +55,7 @@ static const struct option_row rows[] = {
     {"ordered-by", OPTION_NUMBER, NULL, "N",
      "with --topic: process messages in order if their topics share the first N levels"},
     {"jobs", OPTION_NUMBER, "1", "N", "run up to N commands at a time"},
+    {"final-exit", OPTION_NUMBER, NULL, "CODE", "the exit code that makes a dead letter at once"},
     {"retry-dead", OPTION_FLAG, NULL, "", "requeue the group's dead letters, and exit"},
     {"quiet", OPTION_FLAG, NULL, "", "do not report failed commands"},
 };
@@ -63,7 +67,8 @@ static const struct command_line usage = {
                     "MESSAGE_TYPE and MESSAGE_ATTEMPT are in its environment. If it exits with\n"
                     "0, the message is done; with 75, it is redelivered later. Any other exit\n"
                     "code is a failure, and the message is retried until it has no attempts\n"
-                    "left. SIGTERM lets running commands finish.",
+                    "left. Its dead letter has the end of the standard error as the reason.\n"
+                    "SIGTERM lets running commands finish.",
     .operands_max = OPERANDS_MAX - 1,
     .examples     = "  hearsay work --group resize --topic 'images/#' -- ./resize.sh\n"
                     "  hearsay work --group resize --retry-dead\n",
@@ -75,6 +80,7 @@ struct worker {
     struct hearsay       *h;
     char                  group[GROUP_BYTES];
     char                 *words[OPERANDS_MAX];
+    int                   errors; /* the standard error of the commands */
 };
 
 /* Prints a line to standard error.  Names and topics in it are untrusted, so characters that would
@@ -112,6 +118,14 @@ post_to_group(const struct worker *w, const char *verb, const char *form, struct
     enum hearsay_status          s = hearsay_send(w->h, &r, &body, &n);
     *answer                        = (struct str){(const uint8_t *)body, n};
     return s;
+}
+
+/* A proxy answers with 502 or 504 if its broker stops, or has no message in time. */
+static bool
+is_refused_for_good(const struct worker *w, enum hearsay_status s)
+{
+    return s == HEARSAY_REFUSED &&
+           (hearsay_http_status(w->h) < 502 || hearsay_http_status(w->h) > 504);
 }
 
 /* Creates the group for the filter `topic`, unless it exists.  On failure, it prints the reason and
@@ -179,11 +193,27 @@ report_result(const struct worker *w, const char *verb, const char *form)
     struct str answer;
     for (int retries = 0;; retries++) {
         enum hearsay_status s = post_to_group(w, verb, form, &answer);
-        if (s == HEARSAY_OK || retries == REPORT_RETRIES ||
-            (s == HEARSAY_REFUSED && hearsay_http_status(w->h) != 503))
+        if (s == HEARSAY_OK || retries == REPORT_RETRIES || is_refused_for_good(w, s))
             return s == HEARSAY_OK;
         sleep(RETRY_S);
     }
+}
+
+/* `why` describes the exit status, and `errors` is the end of the command's standard error. */
+static bool
+report_failure(const struct worker *w, const char *lease, int status, const char *why,
+               struct str errors)
+{
+    char form[FORM_BYTES];
+    bool is_final = options_text(w->options, "final-exit") && WIFEXITED(status) &&
+                    WEXITSTATUS(status) == options_number(w->options, "final-exit");
+    size_t n = (size_t)snprintf(form, sizeof form, "%s&final=%d&reason=%s%s", lease, is_final, why,
+                                errors.n > 0 ? ": " : "");
+    for (char *blank = form; (blank = strchr(blank, ' '));)
+        *blank = '+';
+    for (size_t i = 0; i < errors.n && n < sizeof form - 4; i++)
+        n += (size_t)snprintf(form + n, sizeof form - n, "%%%02X", errors.p[i]);
+    return report_result(w, "/fail", form);
 }
 
 /* Runs the command for one message, and reports the result.  After a lost connection, another
@@ -194,6 +224,7 @@ process_message(const struct worker *w, const struct hearsay_message *m, const s
 {
     char       why[EXECUTE_WHY_BYTES], form[120], done[80], id[40], attempt[24];
     struct str answer;
+    struct buf errors = {0};
     int        status = -1;
     snprintf(id, sizeof id, "%s", m->id);
     snprintf(attempt, sizeof attempt, "%llu",
@@ -202,20 +233,24 @@ process_message(const struct worker *w, const struct hearsay_message *m, const s
              STR_ARG(str_cut(page->lease_token, 0, 16)));
     snprintf(form, sizeof form, "%s&attempt=%s", done, attempt);
     setenv("MESSAGE_ATTEMPT", attempt, 1);
-    pid_t pid = execute_start(w->words, m, why);
+    pid_t pid = execute_start(w->words, m, w->errors, why);
     if (pid == 0) { /* a misspelt command must not use up the message's attempts */
         (void)post_to_group(w, "/later", form, &answer);
         print_line("%s: %s", w->words[0], why);
         _exit(EXIT_ERROR);
     }
     wait_and_extend(w, pid, form, &status);
+    error_tail_take(&errors);
     execute_describe_status(status, why);
-    bool        is_late = WIFEXITED(status) && WEXITSTATUS(status) == EX_TEMP_FAIL;
-    const char *verb    = status == 0 ? "/done" : is_late ? "/later" : "/fail";
+    bool is_late = WIFEXITED(status) && WEXITSTATUS(status) == EX_TEMP_FAIL;
     if (status != 0 && !is_late && !options_flag(w->options, "quiet"))
         print_line("%s has failed (attempt %s): %s", id, attempt, why);
-    if (!report_result(w, verb, status == 0 ? done : form))
+    bool is_reported = status == 0 ? report_result(w, "/done", done)
+                       : is_late   ? report_result(w, "/later", form)
+                                   : report_failure(w, form, status, why, buf_str(&errors));
+    if (!is_reported)
         print_line("%s comes again: %s", id, hearsay_text(w->h));
+    buf_fini(&errors);
 }
 
 /* Publishes a dead letter to its group again, and marks the dead letter as done.  The "dead-" meta
@@ -297,16 +332,16 @@ static int
 run_take_loop(struct worker *w)
 {
     struct str answer;
+    w->errors = error_tail_open();
     for (;;) {
-        enum hearsay_status s = post_to_group(w, "/take", "hold=1", &answer);
+        enum hearsay_status s = post_to_group(w, "/take", TAKE_FORM, &answer);
         hold_signals(true);
         if (s == HEARSAY_OK && answer.n > 2 && !handle_take_answer(w, answer)) {
             fprintf(stderr, "hearsay " NAME ": the broker's answer makes no sense\n");
             return EXIT_ERROR;
         }
         hold_signals(false);
-        int status = hearsay_http_status(w->h);
-        if (s == HEARSAY_REFUSED && status != 503)
+        if (is_refused_for_good(w, s))
             return cli_fail(NAME, w->h, s);
         if (s != HEARSAY_OK)
             sleep(RETRY_S);
@@ -421,6 +456,11 @@ cli_work(int argc, char **argv)
     if (options_text(&o, "ordered-by") && !options_text(&o, "topic")) {
         fprintf(stderr,
                 "hearsay " NAME ": --ordered-by needs --topic, since it is for a new group\n");
+        return EXIT_USAGE;
+    }
+    long final_exit = options_text(&o, "final-exit") ? options_number(&o, "final-exit") : 1;
+    if (final_exit < 1 || final_exit > 255 || final_exit == EX_TEMP_FAIL) {
+        fprintf(stderr, "hearsay " NAME ": --final-exit must be 1 to 255, and not 75\n");
         return EXIT_USAGE;
     }
     if (options_flag(&o, "retry-dead") && group && o.operand_count == 0)

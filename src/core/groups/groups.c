@@ -313,6 +313,18 @@ group_options_of(const struct group *g)
     return &g->options;
 }
 
+uint64_t
+group_generation(const struct group *g)
+{
+    return g->generation;
+}
+
+struct mark
+group_definition_mark(const struct group *g)
+{
+    return g->mark;
+}
+
 uint64_t *
 group_ref(struct group *g)
 {
@@ -426,7 +438,7 @@ send_report(struct groups *gs)
     bool needs_all = is_full_report || gs->free > room;
     for (struct group *g = NULL;
          (g = needs_all ? groups_next(gs, &at) : groups_next_awake(gs, g));) {
-        uint64_t free = g->free < room ? g->free : room;
+        uint64_t free = group_is_paused(g) ? 0 : g->free < room ? g->free : room;
         room -= free;
         if (!is_full_report && !g->is_changed)
             continue;

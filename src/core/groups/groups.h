@@ -9,8 +9,9 @@
  * dispatcher how many messages its workers want and which messages they hold, and the dispatcher
  * answers with grants.  The broker leases each granted message to a worker, which then settles the
  * message as done or failed.  Only that broker knows the lease, unless it stops in good order and
- * hands the lease over (groups_handover.h).  When a broker no longer reports a message that it was
- * granted, the dispatcher may grant the message again.
+ * hands the lease over (groups_handover.h); other brokers forward results to it (groups_result.h).
+ * When a broker no longer reports a message that it was granted, the dispatcher may grant the
+ * message again.
  *
  * But the message may be done already, and the record that says so may still be on its way to the
  * dispatcher.  So each report names the records that its sender has applied; the report "depends
@@ -153,13 +154,19 @@ void groups_define(struct groups *gs, const struct group_definition *definition,
 uint64_t group_id(const struct group *g);
 /* Returns the group's name, borrowed until the next groups_on_record(). */
 struct str group_name(const struct group *g);
-/* Returns the group's topic filter, borrowed until the next groups_on_record().  The group of a
- * hook may have several, with newlines between them. */
+/* Returns the group's topic filters, with newlines between them.  They are borrowed until the next
+ * groups_on_record(). */
 struct str group_filter(const struct group *g);
 /* Writes the single filters to `filter`, and returns their number. */
 uint32_t group_split_filter(const struct group *g, struct str filter[FILTERS_MAX]);
 /* Returns the group's options, borrowed from the group.  A new definition changes them in place. */
 const struct group_options *group_options_of(const struct group *g);
+/* Returns a number that rises whenever the group is deleted or begins anew. */
+uint64_t group_generation(const struct group *g);
+/* Returns the mark of the record that has defined the group. */
+struct mark group_definition_mark(const struct group *g);
+/* See groups_pause.h. */
+bool group_is_paused(const struct group *g);
 /* Returns a pointer to a number that the caller may use freely; the server keeps the handle of the
  * group's log reader there.  The number starts as 0.  It is reset to 0 when the group is deleted,
  * when the coordinator changes, and when a definition with another filter or another `ordered_by`
@@ -257,8 +264,7 @@ struct group_action {
     /* GROUP_GIVE: the lsn that group_on_message() was given; 0: unknown. */
     uint64_t lsn;
     /* GROUP_GIVE, GROUP_DEAD_LETTER: number of the attempt, from 1. */
-    uint32_t    attempt;
-    const char *reason; /* GROUP_DEAD_LETTER: why the last attempt failed */
+    uint32_t attempt;
 };
 /* Removes the oldest queued action, and overwrites *act with it.  The caller then owns act->text,
  * and may call buf_fini() on it for any kind of action.  Returns false, and leaves *act unchanged,
@@ -279,6 +285,9 @@ struct group *groups_by_id(struct groups *gs, uint64_t id);
  * for each message; that ends the wait, even with fewer than `want` messages.  A worker that holds
  * `per_worker` unsettled messages gets none until one of them is settled.
  *
+ * A message may kill its worker, and all messages of that worker then lose an attempt.  So after a
+ * lost lease, a message in its last attempt is a *suspect*, and is the only message of its wait.
+ *
  * The wait has no timeout.  If the group has ended, or ends later, a GROUP_ENDED action is queued,
  * and the caller must end the wait with group_cancel_wait(). */
 void group_wait(struct group *g, uint64_t worker, uint32_t want);
@@ -287,6 +296,9 @@ void group_cancel_wait(struct group *g, uint64_t worker);
 /* Returns true if the worker is waiting for messages of this group. */
 bool group_is_waiting(const struct group *g, uint64_t worker);
 
+/* Returns true if the worker holds a suspect of this group, and has not settled it. */
+bool group_worker_has_suspect(const struct group *g, uint64_t worker);
+
 /* The ways in which a lease can end. */
 enum group_end {
     GROUP_DONE,   /* the work succeeded, or the dead letter was published */
@@ -294,13 +306,16 @@ enum group_end {
     GROUP_LATER,  /* the worker cannot do the work now; does not count as an attempt */
     GROUP_BACK,   /* the worker never saw the message; it is free again at once */
     GROUP_GONE,   /* retention has removed the message; it counts as done */
+    /* What is said of GROUP_FAILED also holds for these two. */
+    GROUP_LOST,     /* the lease has expired, or its worker has left */
+    GROUP_REJECTED, /* no retry will help, so this attempt is the last */
 };
 struct group_ending {
     enum group_end end;
     /* GROUP_FAILED, GROUP_LATER: delay before the next attempt; UINT64_MAX: derive it from
      * `retry_ms`. */
     uint64_t    delay_ms;
-    const char *reason; /* GROUP_FAILED: a string literal, because the pointer is kept */
+    const char *reason; /* GROUP_FAILED: one line for the dead letter; it is copied */
 };
 /* Settles the leased message `m` in the way that `how` describes; *how is copied.  Except with
  * GROUP_BACK, the result is only queued for group_write(), and the lease lasts until that record is
@@ -312,7 +327,7 @@ struct group_ending {
  * other second call replaces the result.
  *
  * Returns OK, STALE if the message was already done, or NOTFOUND if no worker of this broker holds
- * it.  The function does not check which worker is answering: see group_is_taken_over().  Like
+ * it.  The function does not check which worker is answering: see groups_result.h.  Like
  * group_extend(), it also accepts a lease that was handed over (groups_handover.h). */
 MUST_USE enum err group_settle(struct group *g, struct mark m, const struct group_ending *how,
                                struct mono now);
@@ -331,14 +346,14 @@ bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt,
  * messages of one grant have the same token if they are in the same attempt. */
 uint64_t group_lease_token(const struct group *g, struct mark m);
 
-/* Like group_is_taken_over(), for a worker that has sent the token of its lease. */
-bool group_is_token_outdated(const struct group *g, struct mark m, uint64_t token);
-
 /* These two tell whether a GROUP_GIVE or GROUP_DEAD_LETTER action still applies.  Ask them after
  * reading the message from the log, because its lease may have ended in the meantime.  The first
  * returns true if the worker holds `m` in this attempt, and the lease is not settled. */
 bool group_is_leased_to(const struct group *g, struct mark m, uint64_t worker, uint64_t attempt);
 bool group_needs_dead_letter(const struct group *g, struct mark m);
+/* Returns why a message that needs a dead letter has failed.  The text lasts until the message is
+ * settled again. */
+const char *group_failure_reason(const struct group *g, struct mark m);
 /* Settles as GROUP_BACK every unsettled message that was leased to the worker at or after `since`.
  * Use it when those messages never reached the worker.  Their leases end at once, and no attempt is
  * counted.  The function does not remove the GROUP_GIVE actions that the caller has not fetched
@@ -348,6 +363,9 @@ void group_take_back(struct group *g, uint64_t worker, struct mono since);
  * failed attempt for each message that it held and had not settled.  A wait in a group that has
  * ended needs group_cancel_wait(). */
 void groups_worker_left(struct groups *gs, uint64_t worker, struct mono now);
+/* Lets the worker's leases last for up to `ms` after groups_worker_left(), so that the worker can
+ * settle or extend them over another connection.  Call it after group_wait(). */
+void groups_set_worker_grace(struct groups *gs, uint64_t worker, uint64_t ms);
 
 /* Gives the worker a name for the lists of workers.  `name` is copied, and shortened to fit
  * GROUP_WORKER_BYTES.  The name is kept only while the worker waits or holds a message, so call

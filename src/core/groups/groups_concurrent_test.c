@@ -244,7 +244,7 @@ an_ill_broker_gives_up_its_leases_without_a_record(void **state)
     assert_true(group_is_leased_to(group(Y), first, 12, 1));
     assert_int_equal(lamport, records);
     assert_false(group_is_leased_to(group(X), first, 11, 1));
-    assert_false(group_is_token_outdated(group(Y), first, group_lease_token(group(Y), first)));
+    assert_int_not_equal(group_lease_token(group(Y), first), 0);
 }
 
 /* Broken if the next broker can post a later message while the ill one's request is still open. */

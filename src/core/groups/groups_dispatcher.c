@@ -65,8 +65,12 @@ update_item_state(struct group *g, struct group_item *it)
         to = ITEM_BLOCKED;
     else if (!mono_reached(now, it->not_before) || may_be_adopted(it, now))
         to = ITEM_DELAYED;
-    if (to != it->state)
-        dispatcher_set_state(g, it, to);
+    if (to == it->state)
+        return;
+    dispatcher_set_state(g, it, to);
+    /* A suspect needs a worker of its own, and would find none behind the others of its grant. */
+    if (to == ITEM_READY && group_item_is_suspect(g, it, group_item_failures(it)))
+        list_move_front(&g->state[ITEM_READY].items, &it->in);
 }
 
 void
@@ -514,7 +518,8 @@ send_grant(struct groups *gs, struct group *g)
     uint32_t member = pick_member(gs, g);
     uint64_t held = g->state[ITEM_HELD].count, n = g->state[ITEM_READY].count;
     if (member == GROUP_MEMBERS_MAX || n == 0 || held >= g->options.in_flight ||
-        has_held_without_key(g) || (group_is_of_hook(g) && !prepare_hook_grant(g, member)))
+        group_is_paused(g) || has_held_without_key(g) ||
+        (group_is_of_hook(g) && !prepare_hook_grant(g, member)))
         return false;
     if (n > g->options.in_flight - held)
         n = g->options.in_flight - held;
@@ -528,8 +533,7 @@ send_grant(struct groups *gs, struct group *g)
     for (; n > 0; n--) {
         struct group_item *it = LIST_OF(g->state[ITEM_READY].items.next, struct group_item, in);
         group_put_mark(text, &cache, it->mark);
-        /* A lease that was handed over and has expired counts as a failed attempt. */
-        group_put_number(text, it->attempts + (it->handed_over_until.ms != 0));
+        group_put_number(text, group_item_failures(it));
         it->member = member;
         it->serial = gs->member[member].sent;
         add_holder(g, it, member);

@@ -35,8 +35,8 @@ groups_hand_over(struct groups *gs, groups_lease_limit_ms *limit_ms, const void 
             if (most_ms == 0)
                 continue;
             it->is_handed_over = true;
-            it->how =
-                (struct group_ending){GROUP_LATER, left_ms < most_ms ? left_ms : most_ms, NULL};
+            it->how.end        = GROUP_LATER;
+            it->how.delay_ms   = left_ms < most_ms ? left_ms : most_ms;
             list_remove(&it->end);
             list_push_back(&g->ends, &it->end);
             group_wake(g);

@@ -8,10 +8,7 @@
  * The lease ends only when that delta is on disk.  Until then, reports still list the message, so
  * the dispatcher does not hand it out again before it can learn the result. */
 #include "core/groups/groups_part.h"
-
-/* The low bits of a token hold the number of the attempt, and the others identify the grant. */
-#define TOKEN_ATTEMPT_MASK ((UINT64_C(1) << 20) - 1)
-#define GRANT_STEP (TOKEN_ATTEMPT_MASK + 1)
+#include "core/groups/groups_token.h"
 
 static bool
 is_leased(const struct group_item *it)
@@ -37,6 +34,15 @@ queue_ended_report(struct group *g, struct mark m)
     request_report(g);
 }
 
+/* `reason` may be NULL. */
+static void
+set_reason(struct group_item *it, const char *reason)
+{
+    size_t bytes = reason ? str_of(reason).n + 1 : 0;
+    mem_free(it->how.reason);
+    it->how.reason = reason ? memcpy(mem_new(bytes), reason, bytes) : NULL;
+}
+
 void
 lease_end(struct group *g, struct group_item *it)
 {
@@ -49,6 +55,8 @@ lease_end(struct group *g, struct group_item *it)
     it->worker    = 0;
     worker_drop(g->all, it->by);
     it->by = NULL;
+    if (it->how.reason)
+        set_reason(it, NULL);
     queue_ended_report(g, it->mark);
 }
 
@@ -196,13 +204,10 @@ begin_lease(struct group *g, struct group_item *it, struct group_worker *by, str
 }
 
 static void
-give_message(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
+give_message(struct group *g, struct group_item *it, struct group_worker *by, uint64_t token)
 {
-    if (failed > it->attempts)
-        it->attempts = failed;
     begin_lease(g, it, by, mono_after(g->all->now, g->options.lease_ms));
-    it->grant = ((g->all->nonce + g->all->grant_count * GRANT_STEP) | UINT64_C(1) << 63) &
-                ~TOKEN_ATTEMPT_MASK;
+    it->grant                = token;
     struct group_action *act = groups_add_action(g->all, GROUP_GIVE);
     act->group               = g->id;
     act->worker              = by->id;
@@ -211,11 +216,26 @@ give_message(struct group *g, struct group_item *it, struct group_worker *by, ui
     act->attempt             = (uint32_t)it->attempt;
 }
 
-/* Leases a granted message to the first waiting worker, or returns it to the dispatcher if no
- * worker waits.  *given counts the messages for that worker; when the worker has enough, its wait
- * ends and the next worker is first.  `failed` is the number of failed attempts so far. */
+/* The state of one group's part of a grant. */
+struct dealing {
+    uint64_t token;
+    bool     is_refused; /* all messages go back to the dispatcher */
+    uint32_t given;      /* the messages that the first waiting worker has got so far */
+};
+
+/* Lets the first waiting worker start on the messages that it has got, if any. */
 static void
-lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
+end_batch(struct group *g, struct dealing *d)
+{
+    if (d->given > 0)
+        group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
+    d->given = 0;
+}
+
+/* Leases a granted message to the first waiting worker, or returns it to the dispatcher if no
+ * worker waits.  `failed` is the number of failed attempts so far. */
+static void
+lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, struct dealing *d)
 {
     if (!g->exists) /* the group has ended meanwhile */
         return;
@@ -223,19 +243,29 @@ lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *
     bool               is_done = it ? it->done : vector_has(&g->seen, m);
     if (!it && is_done)
         g->is_doubted = true;
-    if (list_is_empty(&g->waiters) || is_done || g->all->is_passive) {
+    if (list_is_empty(&g->waiters) || is_done || d->is_refused) {
         queue_ended_report(g, m);
         return;
     }
-    struct group_waiter *w = LIST_OF(g->waiters.next, struct group_waiter, in);
-    it                     = it ? it : group_item_add(g, m);
+    it = it ? it : group_item_add(g, m);
     if (is_leased(it))
         return;
-    give_message(g, it, w->by, failed);
-    if (++*given < w->want)
-        return;
-    group_cancel_wait(g, w->worker);
-    *given = 0;
+    failed          = failed > it->attempts ? failed : it->attempts;
+    bool is_suspect = group_item_is_suspect(g, it, failed);
+    if (is_suspect) {
+        end_batch(g, d);
+        if (list_is_empty(&g->waiters)) {
+            queue_ended_report(g, m);
+            return;
+        }
+    }
+    struct group_waiter *w = LIST_OF(g->waiters.next, struct group_waiter, in);
+    it->attempts           = failed;
+    give_message(g, it, w->by, d->token);
+    if (is_suspect)
+        w->by->suspect = m;
+    if (++d->given == w->want || is_suspect)
+        end_batch(g, d);
 }
 
 /* The text has the form "(ID COUNT (STREAM SEQ ATTEMPTS)...)... ". */
@@ -244,24 +274,36 @@ leases_on_grant(struct groups *gs, struct str text)
 {
     uint64_t    id, count, failed;
     struct mark m;
-    gs->grant_count++;
     while (group_parse_number(&text, &id) && group_parse_number(&text, &count)) {
-        struct group *g     = groups_by_id(gs, id);
-        uint32_t      given = 0;
+        struct group  *g = groups_by_id(gs, id);
+        struct dealing d = {.token      = group_make_token(g),
+                            .is_refused = gs->is_passive || group_is_paused(g)};
         for (; count > 0 && group_parse_mark(&text, &m) && group_parse_number(&text, &failed);
              count--)
-            lease_to_next_waiter(g, m, failed, &given);
-        if (given > 0) /* the worker got fewer messages than it wanted, and starts on those */
-            group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
+            lease_to_next_waiter(g, m, failed, &d);
+        end_batch(g, &d);
     }
 }
 
-/* ---- leases that a stopping broker has handed over: see groups_handover.h ---- */
+/* ---- leases whose broker is gone ---- */
 
-static bool
-may_adopt(const struct group *g, const struct group_item *it, struct mono now)
+bool
+lease_is_handed_over(const struct group *g, const struct group_item *it)
 {
-    return g->exists && !it->done && !is_leased(it) && !mono_reached(now, it->handed_over_until);
+    return !is_leased(it) && g->exists && !it->done &&
+           !mono_reached(g->all->now, it->handed_over_until);
+}
+
+void
+lease_adopt(struct group *g, struct group_item *it)
+{
+    if (is_leased(it))
+        return;
+    struct group_worker *unknown = worker_keep(g->all, 0);
+    begin_lease(g, it, unknown, it->handed_over_until);
+    worker_drop(g->all, unknown);
+    /* The dispatcher has not granted this lease, and learns of it only from a full report. */
+    g->all->has_news = g->all->owes_full_report = true;
 }
 
 /* Returns the item of `m` if this broker has its lease, and otherwise NULL.  A lease that was
@@ -271,13 +313,8 @@ find_or_adopt_lease(struct group *g, struct mark m, struct mono now)
 {
     struct group_item *it = group_item(g, m);
     g->all->now           = now;
-    if (it && may_adopt(g, it, now)) {
-        struct group_worker *unknown = worker_keep(g->all, 0);
-        begin_lease(g, it, unknown, it->handed_over_until);
-        worker_drop(g->all, unknown);
-        /* The dispatcher has not granted this lease, and learns of it only from a full report. */
-        g->all->has_news = g->all->owes_full_report = true;
-    }
+    if (it && lease_is_handed_over(g, it))
+        lease_adopt(g, it);
     return it && is_leased(it) ? it : NULL;
 }
 
@@ -292,13 +329,13 @@ request_dead_letter(struct group *g, const struct group_item *it)
     act->group               = g->id;
     act->mark                = it->mark;
     act->attempt             = (uint32_t)it->attempt;
-    act->reason              = it->how.reason;
 }
 
 static bool
 is_last_attempt(const struct group *g, const struct group_item *it)
 {
-    return it->how.end == GROUP_FAILED && it->attempt >= g->options.attempts;
+    return group_end_is_failure(it->how.end) &&
+           (it->how.end == GROUP_REJECTED || it->attempt >= g->options.attempts);
 }
 
 bool
@@ -306,6 +343,12 @@ group_needs_dead_letter(const struct group *g, struct mark m)
 {
     const struct group_item *it = group_item(g, m);
     return it && it->is_ending && !it->done && is_last_attempt(g, it);
+}
+
+const char *
+group_failure_reason(const struct group *g, struct mark m)
+{
+    return group_item(g, m)->how.reason;
 }
 
 bool
@@ -347,11 +390,14 @@ group_settle(struct group *g, struct mark m, const struct group_ending *how, str
         group_item_drop_if_done(g, it);
         return was_done ? ERR_STALE : ERR_OK;
     }
-    if (how->end == GROUP_FAILED && it->is_ending)
+    if (it->is_ending && group_end_is_failure(how->end))
         return ERR_OK;
     if (how->end == GROUP_GONE && it->is_ending && is_last_attempt(g, it))
         g->dead--; /* the message is gone, so no dead letter was published */
-    it->how = *how;
+    it->how.end      = how->end;
+    it->how.delay_ms = how->delay_ms;
+    if (group_end_is_failure(how->end))
+        set_reason(it, how->reason);
     g->dead += is_last_attempt(g, it);
     g->removed += how->end == GROUP_GONE;
     queue_ending(g, it);
@@ -373,7 +419,7 @@ bool
 group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker)
 {
     const struct group_item *it = group_item(g, m);
-    if (it && may_adopt(g, it, g->all->now))
+    if (it && lease_is_handed_over(g, it))
         return attempt != 0 && attempt != it->attempts + 1;
     return it && is_leased(it) && !it->done &&
            ((attempt != 0 && attempt != it->attempt) ||
@@ -387,20 +433,10 @@ group_lease_token(const struct group *g, struct mark m)
     return it && is_leased(it) ? it->grant | (it->attempt & TOKEN_ATTEMPT_MASK) : 0;
 }
 
-bool
-group_is_token_outdated(const struct group *g, struct mark m, uint64_t token)
-{
-    const struct group_item *it = group_item(g, m);
-    if (it && is_leased(it) && !it->done && it->grant != 0)
-        return token != group_lease_token(g, m);
-    /* A handover does not tell the grant, but the attempt after it always has a higher number. */
-    return group_is_taken_over(g, m, token & TOKEN_ATTEMPT_MASK, 0);
-}
-
 static void
 fail_attempt(struct group *g, struct group_item *it, const char *reason)
 {
-    const struct group_ending how = {GROUP_FAILED, UINT64_MAX, reason};
+    const struct group_ending how = {GROUP_LOST, UINT64_MAX, reason};
     (void)!group_settle(g, it->mark, &how, g->all->now);
 }
 
@@ -428,7 +464,11 @@ groups_worker_left(struct groups *gs, uint64_t worker, struct mono now)
         LIST_EACH(in, &g->leases)
         {
             struct group_item *it = LIST_OF(in, struct group_item, lease);
-            if (it->worker == worker && !it->is_ending)
+            if (it->worker != worker || it->is_ending)
+                continue;
+            if (it->by->grace_ms > 0)
+                set_lease_deadline(g, it, mono_min(it->until, mono_after(now, it->by->grace_ms)));
+            else
                 fail_attempt(g, it, "its worker disconnected");
         }
     }

@@ -61,7 +61,7 @@ groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf
              (unsigned long long)g->id);
     if (user == 0)
         return;
-    group_put_number(body, g->generation);
+    group_put_number(body, g->generation + g->exists);
     group_put_number(body, user);
 }
 

@@ -48,7 +48,8 @@ void groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mo
  * reserved.  If two users create a group at once, the last owner record or reservation wins. */
 uint64_t groups_owner(const struct groups *gs, struct str name);
 
-/* Appends the headers and the body of the record that makes `user` the owner of a new group.  If
+/* Appends the headers and the body of the record that makes `user` the owner of a new group, or of
+ * an existing one that is about to begin anew.  If
  * `user` is 0, the body stays empty, and the record deletes the owner record instead.  Both buffers
  * must be initialised and have no limit.
  *

@@ -11,6 +11,9 @@
  *   groups_table.c       which messages are done, and the records that say so
  *   groups_ordering.c    which messages must wait for others in an ordered group
  *   groups_lease.c       the waits and leases of this broker's workers
+ *   groups_token.c       the tokens that name leases
+ *   groups_result.c      which lease a worker's result applies to, at any broker
+ *   groups_pause.c       the record that pauses a group
  *   groups_handover.c    the leases of a broker that stops in good order
  *   groups_dispatcher.c  the dispatcher, which runs on the coordinator
  *   groups_workers.c     the table of workers, and their names
@@ -85,9 +88,12 @@ struct group_item {
     struct mark mark;
     struct list all; /* in group.item */
     bool        done;
-    uint64_t    attempts; /* failed attempts so far */
-    uint64_t    lamport;  /* stamp of the newest delta that set a delay or handed over the lease */
-    uint64_t    round;    /* equals group.round if the report or snapshot being parsed lists it */
+    /* Up to this attempt, all failures are known to be reports of workers, and not lost leases.
+     * Snapshots lack the number, so it may be too low. */
+    uint32_t reported_attempts;
+    uint64_t attempts; /* failed attempts so far */
+    uint64_t lamport;  /* stamp of the newest delta that set a delay or handed over the lease */
+    uint64_t round;    /* equals group.round if the report or snapshot being parsed lists it */
     /* The deadline of a lease that a stopping broker has handed over; 0: there is none. */
     struct mono handed_over_until;
     /* That deadline is so much later if the downtime before this start was really a step of the
@@ -113,15 +119,19 @@ struct group_item {
     uint64_t             worker;
     struct group_worker *by;      /* NULL: the message is not leased */
     uint64_t             attempt; /* number of the current attempt, from 1 */
-    uint64_t    grant;        /* the random part of the lease's token; 0 if the lease was adopted */
-    struct mono since, until; /* start and expiry of the lease */
-    bool        is_ending;    /* settled, but the result is not on disk yet */
-    bool        is_handed_over; /* this process has queued the lease for a record */
+    uint64_t             grant;   /* the lease's token without the attempt; 0: it was adopted */
+    struct mono          since, until;   /* start and expiry of the lease */
+    bool                 is_ending;      /* settled, but the result is not on disk yet */
+    bool                 is_handed_over; /* this process has queued the lease for a record */
 
     /* In group.ends until the result is written.  An item that is there without `is_ending` is a
      * lease to be handed over, and how.delay_ms is its remaining time. */
-    struct list         end;
-    struct group_ending how;
+    struct list end;
+    struct {
+        enum group_end end;
+        uint64_t       delay_ms;
+        char          *reason; /* of a failure; it is freed with the lease */
+    } how;
 };
 
 /* A worker of this broker.  The struct exists while the worker waits or holds a message. */
@@ -130,8 +140,10 @@ struct group_worker {
     uint32_t    uses;  /* reference count: one for each wait and each lease */
     struct list waits; /* its waits, linked by group_waiter.in_worker */
     char        name[GROUP_WORKER_BYTES];
-    uint64_t    round; /* the last call of group_list_workers() that listed it */
-    uint32_t    index; /* its index in that list */
+    uint64_t    grace_ms; /* see groups_set_worker_grace() */
+    struct mark suspect;  /* the last one that it was given */
+    uint64_t    round;    /* the last call of group_list_workers() that listed it */
+    uint32_t    index;    /* its index in that list */
 };
 
 /* The wait of one worker for messages of one group. */
@@ -171,6 +183,7 @@ struct group {
     uint64_t              outranked_lamport; /* newest stamp of a definition with a lower rank */
     struct group_owner    owner;
     struct group_settings settings;
+    struct group_setting  pause;
 
     struct vector seen;  /* messages that it covers are done, unless they have an open item */
     struct map    items; /* all items, by mark */
@@ -307,6 +320,27 @@ group_is_of_hook(const struct group *g)
     return g->options.lease_ms > CLIENT_LEASE_MS_MAX;
 }
 
+static inline bool
+group_end_is_failure(enum group_end end)
+{
+    return end == GROUP_FAILED || end == GROUP_LOST || end == GROUP_REJECTED;
+}
+
+/* A lease that was handed over and has expired counts as a failed attempt. */
+static inline uint64_t
+group_item_failures(const struct group_item *it)
+{
+    return it->attempts + (it->handed_over_until.ms != 0);
+}
+
+/* Returns true if the message is a suspect (see group_wait()) after this many failures. */
+static inline bool
+group_item_is_suspect(const struct group *g, const struct group_item *it, uint64_t failures)
+{
+    return failures > it->reported_attempts && failures + 1 >= g->options.attempts &&
+           !group_is_of_hook(g);
+}
+
 /* ---- the text of records and frames: decimal numbers, each followed by a blank ---- */
 
 /* Appends `n` and a blank.  Here and below, the buffer must have no limit. */
@@ -422,6 +456,11 @@ void lease_end(struct group *g, struct group_item *it);
 /* Ends the lease of a settled item, because this broker's record of the result is on disk.  Does
  * nothing if the item is not settled, or a newer result of it waits in group.ends. */
 void lease_on_recorded(struct group *g, struct group_item *it);
+/* Returns true if the item has a lease that any broker may adopt (groups_handover.h). */
+bool lease_is_handed_over(const struct group *g, const struct group_item *it);
+/* Leases an open item to an unknown worker, unless it is leased here already.  The caller then
+ * settles or extends the lease. */
+void lease_adopt(struct group *g, struct group_item *it);
 /* Fails the attempts whose leases have expired, and queues again the results and dead letters that
  * did not reach the disk within GROUP_STORE_TIMEOUT_MS.  groups_turn() calls it. */
 void leases_tick(struct groups *gs);

@@ -18,8 +18,9 @@
  * two regions of keys, and switches to the other region with each snapshot. */
 #include "core/groups/groups_handover.h"
 #include "core/groups/groups_part.h"
+#include "core/groups/groups_pause.h"
 
-enum { OPEN = 0, DONE = 1, HANDED_OVER = 3 };
+enum { OPEN = 0, DONE = 1, HANDED_OVER = 3, REPORTED_FAILURE = 5 };
 
 /* ---- text ---- */
 
@@ -256,8 +257,8 @@ finish_item(struct group *g, struct group_item *it)
 /* ---- applying snapshots and deltas ---- */
 
 /* One message in a record: "STREAM SEQ STATE ATTEMPTS ".  STATE is DONE or OPEN.  In a snapshot, it
- * may also be the ordering key of an open message.  In a delta, it may also be HANDED_OVER, which
- * older releases take for OPEN. */
+ * may also be the ordering key of an open message.  In a delta, it may also be HANDED_OVER or
+ * REPORTED_FAILURE, which older releases take for OPEN. */
 struct item_entry {
     struct mark mark;
     uint64_t    state, attempts;
@@ -356,6 +357,8 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay,
     struct mono        earliest = mono_after(g->all->now, delay - passed);
     if (!it)
         return;
+    if (s->state == REPORTED_FAILURE && s->attempts == (uint64_t)it->reported_attempts + 1)
+        it->reported_attempts++;
     if (s->state == DONE) {
         finish_item(g, it);
     } else if (it->attempts == s->attempts && from->lamport > it->lamport) {
@@ -369,7 +372,7 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay,
         dispatcher_update_state(g, it);
     }
     /* A late "done" may have followed this entry, and be on its way to the disk. */
-    if (from->is_own && (s->state == DONE || (s->state == OPEN && !ends_done(it))))
+    if (from->is_own && (s->state == DONE || (s->state != HANDED_OVER && !ends_done(it))))
         lease_on_recorded(g, it);
     group_item_drop_if_done(g, it);
 }
@@ -608,6 +611,7 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     gs->now         = now; /* also for an owner record, whose group must not seem long gone */
     if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation)) {
         settings_on_record(gs, r);
+        pause_on_record(gs, r);
         return;
     }
     bool          was_known = groups_peek(gs, part[0]);
@@ -689,8 +693,8 @@ retry_delay_ms(const struct group *g, const struct group_item *it)
     uint64_t ms = g->options.retry_ms;
     if (it->how.delay_ms != UINT64_MAX)
         return it->how.delay_ms;
-    for (uint64_t n = 1; it->how.end == GROUP_FAILED && n < it->attempt && ms < GROUP_RETRY_MS_MAX;
-         n++)
+    for (uint64_t n = 1;
+         group_end_is_failure(it->how.end) && n < it->attempt && ms < GROUP_RETRY_MS_MAX; n++)
         ms *= 2;
     return ms < GROUP_RETRY_MS_MAX ? ms : GROUP_RETRY_MS_MAX;
 }
@@ -715,9 +719,12 @@ write_delta(const struct group *g, struct buf *body)
     for (struct list *at = g->ends.next; at != &g->ends; at = at->next) {
         const struct group_item *it    = LIST_OF(at, struct group_item, end);
         uint64_t                 more  = 0;
-        uint64_t                 state = ends_done(it) ? DONE : it->is_ending ? OPEN : HANDED_OVER;
+        uint64_t                 state = ends_done(it)                 ? DONE
+                                         : !it->is_ending              ? HANDED_OVER
+                                         : it->how.end == GROUP_FAILED ? REPORTED_FAILURE
+                                                                       : OPEN;
         put_entry(body, &cache, it, state,
-                  it->how.end == GROUP_FAILED ? it->attempt : it->attempts);
+                  group_end_is_failure(it->how.end) ? it->attempt : it->attempts);
         for (; ends_done(it) && run_continues(g, at); more++)
             at = at->next;
         group_put_number(body, ends_done(it) ? more : retry_delay_ms(g, it));

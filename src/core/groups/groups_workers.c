@@ -55,6 +55,22 @@ groups_name_worker(struct groups *gs, uint64_t worker, struct str name)
     worker_drop(gs, w);
 }
 
+void
+groups_set_worker_grace(struct groups *gs, uint64_t worker, uint64_t ms)
+{
+    struct group_worker *w = worker_find(gs, worker);
+    if (w)
+        w->grace_ms = ms;
+}
+
+bool
+group_worker_has_suspect(const struct group *g, uint64_t worker)
+{
+    const struct group_worker *w  = worker_find(g->all, worker);
+    const struct group_item   *it = w && w->suspect.seq != 0 ? group_item(g, w->suspect) : NULL;
+    return it && it->by == w && !it->is_ending;
+}
+
 /* ---- listing the workers ---- */
 
 struct listing {

@@ -1,13 +1,15 @@
 /* http_groups.c - the handlers of /groups.
  *
  * front/group_request.h validates and applies the requests; this file reads them from the query or
- * a form, and writes the answers.  A definition or a settlement is answered once it is on disk.
+ * a form, and writes the answers.  A result is answered once it is on disk, and a change to a group
+ * once the other brokers know it, too.
  *
  * Only a definition may also be a JSON object.  The other calls ignore such a body: a worker that
  * sends {"limit":10} has always got one message, and may not look for more. */
 #include "front/http/http.h"
 
 #include "base/blob.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "codec/json.h"
 #include "front/access.h"
@@ -26,7 +28,7 @@ struct http_group {
     uint32_t                 count;
     struct large_body_insert large;
     bool                     is_take;
-    struct group_refusal     not_leased; /* set if some messages were not leased; else status 0 */
+    uint64_t                 changed; /* the id of the group that the request changes, or 0 */
 };
 
 static enum err
@@ -46,9 +48,9 @@ reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w
 /* JSON sockets have the same parameters, so group_request.h checks the values. */
 enum { ID = GROUP_PARAMETERS, HOLD };
 static const struct http_param rows[] = {
-    [GROUP_TOPIC] =
-        HTTP_PARAM("topic", FILTER, "the filter; a new group needs it, and it cannot be changed",
-                   .is_single = true),
+    [GROUP_TOPIC] = HTTP_PARAM("topic", FILTER,
+                               "up to 15 filters; a new group needs one, and they cannot change",
+                               .is_list = true),
     [GROUP_START] = HTTP_PARAM("start", TEXT, "latest, earliest, a duration ago, or a time"),
     [GROUP_LEASE] =
         HTTP_PARAM("lease", TEXT, "how long a worker has for a message; 30s for a new group"),
@@ -76,6 +78,11 @@ static const struct http_param rows[] = {
                    .schema = "integer"),
     [GROUP_LEASE_TOKEN] =
         HTTP_PARAM("lease_token", TEXT, "keeps a late call from ending any later lease"),
+    [GROUP_REASON] = HTTP_PARAM("reason", SPACED, "why it failed; a dead letter keeps 500 bytes"),
+    [GROUP_FINAL] =
+        HTTP_PARAM("final", TEXT, "1 makes the messages dead letters at once", .schema = "0..1"),
+    [GROUP_GRACE] =
+        HTTP_PARAM("grace", TEXT, "with hold, how long the leases outlast the connection"),
     [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages", .is_required = true, .is_list = true),
     [HOLD] = HTTP_PARAM("hold", RAW, "give the messages to others when this connection ends",
                         .schema = "0..1"),
@@ -90,6 +97,26 @@ find_setting(const struct group_request *a, enum group_parameter p)
     if (p != GROUP_ATTEMPTS && p != GROUP_MAX_DELIVER)
         return a->given[p];
     return a->given[a->given[GROUP_ATTEMPTS].p ? GROUP_ATTEMPTS : GROUP_MAX_DELIVER];
+}
+
+/* Adds the filters of the member "topics", unless the request has a topic.  Returns true if the
+ * member is a list of strings and counts. */
+static bool
+read_json_filters(const struct json_members *members, uint8_t *room, struct group_request *a)
+{
+    const struct json_value *list = json_given(members, STR("topics"));
+    struct json_value        one;
+    if (!list || list->kind != JSON_KIND_ARRAY || a->given[GROUP_TOPIC].p)
+        return false;
+    for (struct str rest = json_items(list), text; json_items_next(&rest, &one);
+         room += one.raw.n) {
+        if (!json_text(&one, room, &text)) {
+            a->filter_count = 0;
+            return false;
+        }
+        group_request_add_filter(a, text);
+    }
+    return true;
 }
 
 /* Adds the settings in a body that is a JSON object, unless the query has them, too.  It skips a
@@ -118,6 +145,7 @@ read_json_settings(const struct server *s, struct str body, uint8_t *room, struc
             used++;
         }
     }
+    used += read_json_filters(&members, room, a);
     for (uint32_t i = 0; i < members.count; i++)
         nulls += members.at[i].value.kind == JSON_KIND_NULL;
     return used > 0 && used + nulls == members.count;
@@ -132,6 +160,11 @@ fill_group_request(struct http_conn *h, const struct http_arguments *given, bool
     const struct str body = given->ask->body;
     for (int i = 0; i < GROUP_PARAMETERS; i++)
         a->given[i] = given->value[i].text;
+    /* As with the other parameters, a topic in the URL overrules one in the form. */
+    const struct http_value *topic = &given->value[GROUP_TOPIC];
+    bool is_overruled              = topic->is_in[0] && topic->is_in[1] && !topic->next->next;
+    HTTP_VALUES_EACH (more, is_overruled ? NULL : topic->next)
+        group_request_add_filter(a, more->text);
     buf_reset(&h->text);
     HTTP_VALUES_EACH (id, &given->value[ID]) {
         render(&h->text, id->text);
@@ -175,10 +208,7 @@ reply_group_call(struct conn *c, struct http_conn *h)
     struct http_said   said = {.status = 200, .type = HTTP_JSON, .longer = call->large};
     said.body               = buf_str(&body);
     h->group                = NULL;
-    if (call->not_leased.status != 0)
-        reply_refusal(c, h, &call->not_leased);
-    else
-        http_reply(c, h, &said);
+    http_reply(c, h, &said);
     mem_free(call);
     blob_drop(said.longer.body.blob);
     buf_fini(&body);
@@ -195,16 +225,11 @@ retry_later(struct http_conn *h)
 /* ---- showing groups ---- */
 
 static void
-on_workers_found(struct conn *c, const struct group_workers *workers)
+on_workers_found(struct conn *c, const struct group_answers *answers)
 {
-    struct http_conn  *h    = conn_state(c);
-    struct http_group *call = h->group;
-    if (call->not_leased.status != 0) {
-        group_request_name_holder(workers, &call->not_leased);
-    } else {
-        group_request_render_workers(workers, &call->body);
-        render(&call->body, STR("}\n"));
-    }
+    struct http_conn *h = conn_state(c);
+    group_request_render_workers(answers->workers, &h->group->body);
+    render(&h->group->body, STR("}\n"));
     reply_group_call(c, h);
 }
 
@@ -244,7 +269,7 @@ http_group(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct buf *out = &begin_group_call(h)->body;
     render(out, STR("{"));
     group_request_render_group(g, out);
-    server_find_workers(c, g, NULL, on_workers_found);
+    server_find_workers(c, g, on_workers_found);
     return ERR_OK;
 }
 
@@ -257,8 +282,25 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
     http_reply_problem(c, h, p.status, p.code, p.detail);
 }
 
+static void
+on_change_spread(struct conn *c, const struct group_answers *answers)
+{
+    (void)answers;
+    reply_group_call(c, conn_state(c));
+}
+
+/* `record` is NULL if there was nothing to write. */
+static void
+confirm_write(struct conn *c, struct http_conn *h, const struct mark *record)
+{
+    if (h->group->changed != 0)
+        server_spread_change(c, h->group->changed, record, on_change_spread);
+    else
+        reply_group_call(c, h);
+}
+
 /* Continues a request whose write returned `e`.  After OK, on_stored() sends the prepared
- * answer later.  After NOTFOUND there was nothing to write, and the answer is sent now.  Returns
+ * answer later.  After NOTFOUND there was nothing to write.  Returns
  * BUSY if the request has to be handled again, and otherwise OK. */
 static enum err
 wait_for_disk(struct conn *c, struct http_conn *h, enum err e)
@@ -266,7 +308,7 @@ wait_for_disk(struct conn *c, struct http_conn *h, enum err e)
     if (e == ERR_BUSY)
         return retry_later(h);
     if (e == ERR_NOTFOUND)
-        reply_group_call(c, h);
+        confirm_write(c, h, NULL);
     else if (e != ERR_OK)
         reply_failure(c, h, e);
     return ERR_OK;
@@ -276,7 +318,7 @@ static void
 on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
     if (o->err == ERR_OK)
-        reply_group_call(c, h);
+        confirm_write(c, h, &o->mark);
     else
         reply_failure(c, h, o->err);
 }
@@ -284,18 +326,15 @@ on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 /* ---- creating, changing and removing a group ---- */
 
 static enum err
-define_group(struct conn *c, struct http_conn *h, const struct group_request *ask)
+change_group(struct conn *c, struct http_conn *h, struct str verb, const struct group_request *ask)
 {
     struct group_refusal refusal;
-    bool                 is_new;
-    enum err             e = group_request_define(c, ask, &is_new, &refusal, HTTP_REF_CALL);
-    if (e == ERR_INVALID)
-        return reply_refusal(c, h, &refusal);
-    struct buf *out = &begin_group_call(h)->body;
-    render(out, STR("{\"group\":"));
-    render_text(out, ask->name);
-    render(out, is_new ? STR(",\"new\":true}\n") : STR(",\"new\":false}\n"));
-    return wait_for_disk(c, h, e);
+    struct http_group   *call = begin_group_call(h);
+    call->changed             = hash64(ask->name);
+    render(&call->body, STR("{"));
+    enum err e = group_request_change(c, verb, ask, &call->body, &refusal, HTTP_REF_CALL);
+    render(&call->body, STR("}\n"));
+    return e == ERR_INVALID ? reply_refusal(c, h, &refusal) : wait_for_disk(c, h, e);
 }
 
 enum err
@@ -316,6 +355,7 @@ http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *as
                                           .options = *group_options_of(g),
                                           .ends    = true};
     render(&begin_group_call(h)->body, STR("{\"removed\":true}\n"));
+    h->group->changed = group_id(g);
     return wait_for_disk(c, h, server_define_group(c, &made, HTTP_REF_CALL));
 }
 
@@ -372,6 +412,7 @@ take_messages(struct conn *c, struct http_conn *h, bool is_bound, const struct g
     begin_group_call(h)->is_take = true;
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, is_bound, on_given);
+    server_group_set_grace(c, wanted.grace_ms);
     return ERR_OK;
 }
 
@@ -397,27 +438,45 @@ static const struct solo_call group_call = {
 
 /* ---- settling messages ---- */
 
+static void
+render_result(const struct group_result *result, struct buf *out)
+{
+    render(out, STR("{"));
+    group_request_render_result(result, out);
+    render(out, STR("}\n"));
+}
+
+static void
+on_result_forwarded(struct conn *c, const struct group_answers *answers)
+{
+    struct http_conn    *h = conn_state(c);
+    struct group_refusal refusal;
+    if (!group_request_check_answers(answers, &refusal)) {
+        reply_refusal(c, h, &refusal);
+        return;
+    }
+    render_result(answers->result, &h->group->body);
+    reply_group_call(c, h);
+}
+
 static enum err
 settle_messages(struct conn *c, struct http_conn *h, const struct group_request *a, struct group *g,
                 struct str verb)
 {
     struct group_refusal refusal;
-    struct group_settled s;
+    struct group_result  result;
     if (!server_group_has_room(c))
         return retry_later(h);
-    if (!group_request_settle(c, g, verb, a, &s, &refusal))
+    if (!group_request_read_result(c, g, verb, a, &result, &refusal))
         return reply_refusal(c, h, &refusal);
     struct http_group *call = begin_group_call(h);
-    if (s.not_leased.status != 0) { /* the server still stores the other results */
-        call->not_leased = s.not_leased;
-        server_find_workers(c, g, &s.first, on_workers_found);
+    if (!group_request_settle(c, g, &result)) {
+        server_forward_result(c, g, &result, on_result_forwarded);
         return ERR_OK;
     }
-    render(&call->body, STR("{\"settled\":"));
-    render_u64(&call->body, s.done);
-    render_count(&call->body, "already_done", s.already);
-    render(&call->body, STR("}\n"));
-    return wait_for_disk(c, h, s.done > 0 ? server_group_write(c, g, HTTP_REF_CALL) : ERR_NOTFOUND);
+    render_result(&result, &call->body);
+    group_result_fini(&result);
+    return wait_for_disk(c, h, server_group_write(c, g, HTTP_REF_CALL));
 }
 
 /* Handles POST /groups/NAME, which defines a group, and POST /groups/NAME/VERB. */
@@ -447,8 +506,8 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     }
     if (!server_group_is_known(c, str_eq(verb, STR("take")) ? a.name : STR("")))
         return retry_later(h);
-    if (end == ask->param.n)
-        return define_group(c, h, &a);
+    if (end == ask->param.n || group_request_is_change_verb(verb))
+        return change_group(c, h, verb, &a);
     struct group *g = group_request_find(c, a.name, GROUP_TO_WORK, &refusal);
     if (!g)
         return reply_refusal(c, h, &refusal);
@@ -456,7 +515,8 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return take_messages(c, h, str_eq(given.value[HOLD].text, STR("1")), &a, g);
     if (group_request_is_settle_verb(verb))
         return settle_messages(c, h, &a, g, verb);
-    http_reply_problem(c, h, 404, "not_found",
-                       "a group knows the calls take, done, fail, later and extend");
+    http_reply_problem(
+        c, h, 404, "not_found",
+        "a group knows the calls take, done, fail, later, extend, pause, resume and rewind");
     return ERR_OK;
 }

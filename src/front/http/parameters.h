@@ -92,7 +92,7 @@ struct http_value {
     bool               is_in[2]; /* the first and the second of URL and form */
 };
 
-enum { HTTP_PARAMS_MAX = 16 };
+enum { HTTP_PARAMS_MAX = 24 };
 
 /* The texts, and that of the problem, lie in the request or in ask->arena. */
 struct http_arguments {

@@ -75,7 +75,6 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         return;
     }
     json_group_answer(c, j, o);
-    json_answered(c, j);
 }
 
 static void

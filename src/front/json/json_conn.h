@@ -36,12 +36,12 @@ struct json_take;
 enum json_pending_kind {
     PENDING_PUBLISH, /* waits for the outcome of a publish; the text is the ref */
     PENDING_TEXT,    /* is complete, and waits for earlier answers; the text is the whole line */
-    /* Waits until the definition of a work group, or the settling of its messages, is on disk.  The
-     * text is the ref, followed by the prepared answer for the case of success. */
+    /* Waits until a change to a work group, or the settling of its messages, is on disk.  The text
+     * is the ref, followed by the prepared answer for the case of success. */
     PENDING_GROUP,
-    /* Waits for the messages of a take, or for the result of a query for workers, which finds the
-     * workers of a group on all brokers.  The text is the ref.  Later requests stay in the input
-     * meanwhile, so only errors for unreadable input can be queued behind this item. */
+    /* Waits for the messages of a take, or for the answers of other brokers.  The text is the ref.
+     * Later requests stay in the input meanwhile, so only errors for unreadable input can be queued
+     * behind this item. */
     PENDING_TAKE,
 };
 
@@ -222,26 +222,23 @@ const char *json_engine_failure(const struct conn *c, enum err e);
 
 /* ---- json_groups.c ---- */
 
-/* Handles a request of the type "group", "take", "done", "fail", "later" or "extend"
- * (docs/reference/WORK.md).  The engine must have FEATURE_GROUPS, and j->take must be NULL.  The
- * function overwrites j->room and j->cursor.
+/* Handles a request about a work group (docs/reference/WORK.md).  The engine must have
+ * FEATURE_GROUPS, and j->take must be NULL.  The function overwrites j->room and j->cursor.
  *
  * Returns OK if the request is consumed: its answer, which may be an error, has been written or is
  * pending.  Returns BUSY, with j->take still NULL, if the request has to wait; pass it again after
  * resume().
  *
- * A take sets j->take until it is answered, and so does a query for workers.  Such a query is made
- * to show a group, and to name the worker that holds a message which the client has tried to settle
- * without a lease. */
+ * A take sets j->take until it is answered, and so does a question to the other brokers. */
 MUST_USE enum err json_group_call(struct conn *c, struct json_conn *j,
                                   const struct json_request *r);
 
-/* Writes the answer for the PENDING_GROUP item that is first in the queue, given the outcome of its
- * write.  The caller then calls json_answered(). */
+/* Continues the PENDING_GROUP item that is first in the queue, given the outcome of its
+ * write. */
 void json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o);
 
 /* Shortens the wait of the pending take to 200 ms from its start, because another request is
- * waiting behind it.  Does nothing if j->take is a query for workers.  j->take must not be NULL. */
+ * waiting behind it.  Does nothing if j->take is a question.  j->take must not be NULL. */
 void json_take_hurry(struct conn *c, const struct json_conn *j);
 
 /* If a take has finished and is now first in the queue, sends its answer, frees j->take and calls

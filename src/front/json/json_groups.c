@@ -5,12 +5,14 @@
  * the requests.
  *
  * A take waits for messages, and the connection handles no later request meanwhile.  Its answer is
- * sent when the take has ended and all earlier answers have been sent.  A query for the workers of
- * a group waits in the same way. */
+ * sent when the take has ended and all earlier answers have been sent.  A question to the other
+ * brokers waits in the same way, but begins only after all earlier answers.  Showing a group,
+ * changing it, and settling the messages of another broker each need such a question. */
 #include "front/json/json_conn.h"
 
 #include "base/blob.h"
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "front/group_request.h"
 #include "front/render.h"
@@ -23,15 +25,13 @@ enum {
     HURRY_MS          = 200,
 };
 
-/* A pending take, or a pending query for the workers of a group. */
+/* A pending take, or a pending question. */
 struct json_take {
-    bool is_question;
-    bool is_ready; /* finished, but an earlier answer is still pending */
-    /* Query: the refusal to complete; status 0: show the group. */
-    struct group_refusal     not_leased;
+    bool                     is_question;
+    bool                     is_ready; /* finished, but an earlier answer is still pending */
     struct buf               text;
     uint32_t                 count;
-    uint64_t                 group; /* the id of the group that gave the messages */
+    uint64_t                 group; /* the id of the group that gave the messages, or changes */
     struct large_body_insert large;
     struct mono              began;
 };
@@ -76,6 +76,20 @@ read_ids(const struct json_value *v, struct buf *room, struct str *ids)
     return true;
 }
 
+static bool
+read_filters(const struct json_value *v, struct buf *room, struct group_request *request)
+{
+    struct json_value one;
+    if (v->kind != JSON_KIND_ARRAY)
+        return false;
+    for (struct str rest = json_items(v), text; json_items_next(&rest, &one);) {
+        if (one.kind != JSON_KIND_STRING || !read_text(&one, room, &text))
+            return false;
+        group_request_add_filter(request, text);
+    }
+    return request->filter_count > 0;
+}
+
 /* Fills *request from the members of the object.  Returns NULL, or the error message. */
 static const char *
 read_group_request(const struct json_members *m, struct buf *room, struct group_request *request)
@@ -85,9 +99,14 @@ read_group_request(const struct json_members *m, struct buf *room, struct group_
         return "\"group\" must be the name of a group, in a string";
     for (int i = 0; i < GROUP_PARAMETERS; i++) {
         const struct json_value *v = json_given(m, str_of(group_parameter_name[i]));
-        if (v && !read_text(v, room, &request->given[i]))
+        if (v && i == GROUP_FINAL && (v->kind == JSON_KIND_TRUE || v->kind == JSON_KIND_FALSE))
+            request->given[i] = v->kind == JSON_KIND_TRUE ? STR("1") : STR("0");
+        else if (v && !read_text(v, room, &request->given[i]))
             return "the options of work groups are strings or numbers";
     }
+    const struct json_value *filters = json_given(m, STR("topics"));
+    if (filters && !read_filters(filters, room, request))
+        return "\"topics\" must be a list of filters";
     if (ids && !read_ids(ids, room, &request->ids))
         return "\"id\" must be the id of a message, or a list of them";
     return NULL;
@@ -114,6 +133,19 @@ send_refusal(struct conn *c, struct json_conn *j, const struct group_refusal *w,
     return ERR_OK;
 }
 
+static void
+queue_answer(struct json_conn *j, const struct buf *line, struct str ref)
+{
+    buf_reset(&j->cursor);
+    render(&j->cursor, ref);
+    render(&j->cursor, buf_str(line));
+    json_pending_add(j,
+                     (struct json_pending){.kind    = PENDING_GROUP,
+                                           .request = j->requests + 1,
+                                           .ref_n   = (uint16_t)ref.n},
+                     buf_str(&j->cursor));
+}
+
 /* Answers a request whose write returned `e`.  After OK, `line` is queued until the write is on
  * disk.  After NOTFOUND there was nothing to write, and `line` is the answer at once.  Returns BUSY
  * if the request has to be handled again, and otherwise OK. */
@@ -121,38 +153,50 @@ static enum err
 wait_for_disk(struct conn *c, struct json_conn *j, enum err e, const struct buf *line,
               struct str ref)
 {
-    if (e == ERR_OK) {
-        buf_reset(&j->cursor);
-        render(&j->cursor, ref);
-        render(&j->cursor, buf_str(line));
-        json_pending_add(j,
-                         (struct json_pending){.kind    = PENDING_GROUP,
-                                               .request = j->requests + 1,
-                                               .ref_n   = (uint16_t)ref.n},
-                         buf_str(&j->cursor));
-    } else if (e == ERR_NOTFOUND) {
+    if (e == ERR_OK)
+        queue_answer(j, line, ref);
+    else if (e == ERR_NOTFOUND)
         json_reply(c, j, buf_str(line));
-    } else if (e != ERR_BUSY) {
+    else if (e != ERR_BUSY)
         json_reply_error(c, j, json_engine_failure(c, e), ref);
-    }
     return e == ERR_BUSY ? e : ERR_OK;
+}
+
+/* Answers the PENDING_GROUP item that is first in the queue. */
+static void
+send_queued_answer(struct conn *c, struct json_conn *j, enum err e)
+{
+    const struct json_pending *d    = &j->pending[j->pending_first % j->pending_cap];
+    struct str                 text = json_pending_text(j);
+    if (e == ERR_OK) {
+        conn_write(c, str_cut(text, d->ref_n, text.n));
+    } else {
+        json_trace_refusal(c, d->request, json_engine_failure(c, e));
+        render_error(conn_out(c), str_of(json_engine_failure(c, e)), (struct mark){0},
+                     str_cut(text, 0, d->ref_n));
+    }
+    if (j->take && j->take->is_question)
+        json_take_close(j);
+    json_answered(c, j);
+}
+
+static void
+on_change_spread(struct conn *c, const struct group_answers *answers)
+{
+    (void)answers;
+    send_queued_answer(c, conn_state(c), ERR_OK);
 }
 
 void
 json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o)
 {
-    const struct json_pending *d    = &j->pending[j->pending_first % j->pending_cap];
-    struct str                 text = json_pending_text(j);
-    if (o->err == ERR_OK) {
-        conn_write(c, str_cut(text, d->ref_n, text.n));
-        return;
-    }
-    json_trace_refusal(c, d->request, json_engine_failure(c, o->err));
-    render_error(conn_out(c), str_of(json_engine_failure(c, o->err)), (struct mark){0},
-                 str_cut(text, 0, d->ref_n));
+    if (o->err == ERR_OK && j->take && j->take->is_question)
+        server_spread_change(c, j->take->group, &o->mark, on_change_spread);
+    else
+        send_queued_answer(c, j, o->err);
 }
 
-/* ---- defining and showing a group ---- */
+/* ---- changing and showing a group ---- */
 
 static bool
 is_definition(const struct group_request *request)
@@ -160,7 +204,7 @@ is_definition(const struct group_request *request)
     for (int i = GROUP_TOPIC; i <= GROUP_ORDERED_BY; i++)
         if (request->given[i].p)
             return true;
-    return false;
+    return request->filter_count > 0;
 }
 
 /* Creates j->take and queues its answer.  Later requests wait until that answer is sent. */
@@ -176,21 +220,20 @@ begin_take(struct conn *c, struct json_conn *j, struct str ref)
 }
 
 static void
-on_workers_found(struct conn *c, const struct group_workers *workers)
+end_question(struct conn *c, struct json_conn *j)
 {
-    struct json_conn *j = conn_state(c);
-    struct json_take *t = j->take;
-    if (t->not_leased.status != 0) {
-        group_request_name_holder(workers, &t->not_leased);
-        json_trace_refusal(c, j->requests, t->not_leased.why);
-        render_refusal(&t->text, &t->not_leased, json_pending_text(j));
-    } else {
-        group_request_render_workers(workers, &t->text);
-        render_end(&t->text, json_pending_text(j));
-    }
-    conn_write(c, buf_str(&t->text));
+    conn_write(c, buf_str(&j->take->text));
     json_take_close(j);
     json_answered(c, j);
+}
+
+static void
+on_workers_found(struct conn *c, const struct group_answers *answers)
+{
+    struct json_conn *j = conn_state(c);
+    group_request_render_workers(answers->workers, &j->take->text);
+    render_end(&j->take->text, json_pending_text(j));
+    end_question(c, j);
 }
 
 static enum err
@@ -206,28 +249,34 @@ show_group(struct conn *c, struct json_conn *j, const struct group_request *requ
     t->is_question      = true;
     render(&t->text, STR("{\"type\":\"group\","));
     group_request_render_group(g, &t->text);
-    server_find_workers(c, g, NULL, on_workers_found);
+    server_find_workers(c, g, on_workers_found);
     return ERR_OK;
 }
 
 static enum err
-define_group(struct conn *c, struct json_conn *j, const struct group_request *request,
-             struct str ref)
+change_group(struct conn *c, struct json_conn *j, struct str verb,
+             const struct group_request *request, struct str ref)
 {
     struct group_refusal refusal;
-    struct buf           line;
-    bool                 is_new;
-    enum err             e = group_request_define(c, request, &is_new, &refusal, j->pending_next);
-    if (e == ERR_INVALID)
-        return send_refusal(c, j, &refusal, ref);
-    buf_init(&line, 0);
-    render(&line, STR("{\"type\":\"group\",\"group\":"));
-    render_text(&line, request->name);
-    render(&line, is_new ? STR(",\"new\":true") : STR(",\"new\":false"));
+    struct buf           line = {0};
+    if (json_pending_count(j) > 0)
+        return ERR_BUSY;
+    render(&line, STR("{\"type\":\"group\","));
+    enum err e = group_request_change(c, verb, request, &line, &refusal, j->pending_next);
     render_end(&line, ref);
-    e = wait_for_disk(c, j, e, &line, ref);
+    if (e == ERR_OK || e == ERR_NOTFOUND) {
+        queue_answer(j, &line, ref);
+        j->take  = mem_new(sizeof *j->take);
+        *j->take = (struct json_take){.is_question = true, .group = hash64(request->name)};
+        if (e == ERR_NOTFOUND)
+            server_spread_change(c, j->take->group, NULL, on_change_spread);
+    } else if (e == ERR_INVALID) {
+        send_refusal(c, j, &refusal, ref);
+    } else if (e != ERR_BUSY) {
+        json_reply_error(c, j, json_engine_failure(c, e), ref);
+    }
     buf_fini(&line);
-    return e;
+    return e == ERR_BUSY ? e : ERR_OK;
 }
 
 /* ---- taking messages ---- */
@@ -302,6 +351,7 @@ take_messages(struct conn *c, struct json_conn *j, const struct group_request *r
         return send_refusal(c, j, &refusal, ref);
     conn_deadline(c, mono_after(begin_take(c, j, ref)->began, wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, true, on_given);
+    server_group_set_grace(c, wanted.grace_ms);
     return ERR_OK;
 }
 
@@ -348,35 +398,50 @@ json_take_close(struct json_conn *j)
 
 /* ---- settling messages ---- */
 
+static void
+render_result(const struct group_result *result, struct str ref, struct buf *out)
+{
+    render(out, STR("{\"type\":\"settled\","));
+    group_request_render_result(result, out);
+    render_end(out, ref);
+}
+
+static void
+on_result_forwarded(struct conn *c, const struct group_answers *answers)
+{
+    struct json_conn    *j = conn_state(c);
+    struct group_refusal refusal;
+    if (group_request_check_answers(answers, &refusal)) {
+        render_result(answers->result, json_pending_text(j), &j->take->text);
+    } else {
+        json_trace_refusal(c, j->requests, refusal.why);
+        render_refusal(&j->take->text, &refusal, json_pending_text(j));
+    }
+    end_question(c, j);
+}
+
 static enum err
 settle_messages(struct conn *c, struct json_conn *j, const struct group_request *request,
                 struct group *g, const struct json_request *r)
 {
     struct group_refusal refusal;
-    struct group_settled s;
-    struct buf           line;
-    if (json_pending_count(j) > 0 && group_request_has_unleased(g, request))
-        return ERR_BUSY; /* the refusal needs a query, which must be first in the queue */
+    struct group_result  result;
+    struct buf           line = {0};
+    enum err             e    = ERR_OK;
     if (!server_group_has_room(c))
         return ERR_BUSY;
-    if (!group_request_settle(c, g, r->group_call, request, &s, &refusal))
+    if (!group_request_read_result(c, g, r->group_call, request, &result, &refusal))
         return send_refusal(c, j, &refusal, r->ref);
-    if (s.not_leased.status != 0 && json_pending_count(j) > 0)
-        return send_refusal(c, j, &s.not_leased, r->ref);
-    if (s.not_leased.status != 0) { /* the server still stores the other results */
-        struct json_take *t = begin_take(c, j, r->ref);
-        t->is_question      = true;
-        t->not_leased       = s.not_leased;
-        server_find_workers(c, g, &s.first, on_workers_found);
-        return ERR_OK;
+    if (json_pending_count(j) > 0 && !group_holds_result(g, &result)) {
+        e = ERR_BUSY; /* the result needs a question, which must be first in the queue */
+    } else if (group_request_settle(c, g, &result)) {
+        render_result(&result, r->ref, &line);
+        e = wait_for_disk(c, j, server_group_write(c, g, j->pending_next), &line, r->ref);
+    } else {
+        begin_take(c, j, r->ref)->is_question = true;
+        server_forward_result(c, g, &result, on_result_forwarded);
     }
-    buf_init(&line, 0);
-    render(&line, STR("{\"type\":\"settled\",\"settled\":"));
-    render_u64(&line, s.done);
-    render_count(&line, "already_done", s.already);
-    render_end(&line, r->ref);
-    enum err e = s.done > 0 ? server_group_write(c, g, j->pending_next) : ERR_NOTFOUND;
-    e          = wait_for_disk(c, j, e, &line, r->ref);
+    group_result_fini(&result);
     buf_fini(&line);
     return e;
 }
@@ -405,8 +470,10 @@ json_group_call(struct conn *c, struct json_conn *j, const struct json_request *
     if (!server_group_is_known(c, str_eq(r->group_call, STR("take")) ? request.name : STR("")))
         return ERR_BUSY;
     if (str_eq(r->group_call, STR("group")))
-        return is_definition(&request) ? define_group(c, j, &request, r->ref)
+        return is_definition(&request) ? change_group(c, j, STR(""), &request, r->ref)
                                        : show_group(c, j, &request, r->ref);
+    if (group_request_is_change_verb(r->group_call))
+        return change_group(c, j, r->group_call, &request, r->ref);
     struct group *g = group_request_find(c, request.name, GROUP_TO_WORK, &refusal);
     if (!g)
         return send_refusal(c, j, &refusal, r->ref);

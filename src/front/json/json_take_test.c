@@ -88,13 +88,19 @@ ALWAYS(bool, server_group_has_room, true, UNUSED struct conn *c)
 ALWAYS(enum err, server_group_write, ERR_OK, UNUSED struct conn *c, UNUSED struct group *g,
        UNUSED uint64_t ref)
 NOTHING(server_find_workers, UNUSED struct conn *c, UNUSED const struct group *g,
-        UNUSED const struct mark *of, UNUSED group_workers_found *found)
+        UNUSED group_answered *answered)
+NOTHING(server_spread_change, UNUSED struct conn *c, UNUSED uint64_t group,
+        UNUSED const struct mark *record, UNUSED group_answered *answered)
+NOTHING(server_forward_result, UNUSED struct conn *c, UNUSED const struct group *g,
+        UNUSED struct group_result *result, UNUSED group_answered *answered)
+NOTHING(server_group_set_grace, UNUSED struct conn *c, UNUSED uint64_t ms)
 
 /* ---- work groups: one that has whatever name is asked for ---- */
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
-    "topic",      "start",      "lease", "retry", "attempts", "max-deliver", "in_flight",
-    "per_worker", "ordered_by", "limit", "wait",  "delay",    "attempt",     "lease_token",
+    "topic",     "start",       "lease",      "retry", "attempts", "max-deliver",
+    "in_flight", "per_worker",  "ordered_by", "limit", "wait",     "delay",
+    "attempt",   "lease_token", "reason",     "final", "grace",
 };
 
 static max_align_t some_group;
@@ -103,21 +109,25 @@ ALWAYS(struct group *, group_request_find, (struct group *)(void *)&some_group,
        UNUSED const struct conn *c, UNUSED struct str name, UNUSED enum group_purpose purpose,
        UNUSED struct group_refusal *wrong)
 ALWAYS(bool, server_group_is_known, true, UNUSED struct conn *c, UNUSED struct str name)
-ALWAYS(enum err, group_request_define, ERR_NOTFOUND, UNUSED struct conn *c,
-       UNUSED const struct group_request *ask, UNUSED bool *is_new,
+ALWAYS(bool, group_request_is_change_verb, false, UNUSED struct str verb)
+ALWAYS(enum err, group_request_change, ERR_NOTFOUND, UNUSED struct conn *c, UNUSED struct str verb,
+       UNUSED const struct group_request *ask, UNUSED struct buf *out,
        UNUSED struct group_refusal *wrong, UNUSED uint64_t ref)
+ALWAYS(bool, group_request_read_result, (*result = (struct group_result){0}, true),
+       UNUSED const struct conn *c, UNUSED const struct group *g, UNUSED struct str verb,
+       UNUSED const struct group_request *ask, struct group_result *result,
+       UNUSED struct group_refusal *wrong)
 ALWAYS(bool, group_request_settle, true, UNUSED const struct conn *c, UNUSED struct group *g,
-       UNUSED struct str verb, UNUSED const struct group_request *ask,
-       UNUSED struct group_settled *s, UNUSED struct group_refusal *wrong)
-ALWAYS(bool, group_request_has_unleased, false, UNUSED const struct group *g,
-       UNUSED const struct group_request *ask)
+       UNUSED struct group_result *result)
+ALWAYS(bool, group_request_check_answers, true, UNUSED const struct group_answers *answers,
+       UNUSED struct group_refusal *wrong)
 NOTHING(group_request_render_group, UNUSED const struct group *g, UNUSED struct buf *out)
 NOTHING(group_request_render_lease, UNUSED const struct conn *c, UNUSED uint64_t group,
         UNUSED struct mark m, UNUSED uint32_t attempt, UNUSED struct buf *out)
 NOTHING(group_request_render_workers, UNUSED const struct group_workers *crew,
         UNUSED struct buf *out)
-NOTHING(group_request_name_holder, UNUSED const struct group_workers *crew,
-        UNUSED struct group_refusal *w)
+NOTHING(group_request_render_result, UNUSED const struct group_result *result,
+        UNUSED struct buf *out)
 
 bool
 group_request_read_take(const struct group_request *ask, struct group_take *take,
@@ -125,7 +135,7 @@ group_request_read_take(const struct group_request *ask, struct group_take *take
 {
     (void)ask;
     (void)wrong;
-    *take = (struct group_take){1, 5000};
+    *take = (struct group_take){1, 5000, 0};
     return true;
 }
 

@@ -22,7 +22,6 @@
 #include "server/core_access.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch_private.h"
-#include "server/dispatch/workers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -37,12 +36,6 @@ enum {
 };
 /* marks a session's ref as a reader's; no pool handle has this bit */
 #define READER_REF (UINT64_C(1) << 63)
-
-struct worker_queries *
-dispatch_worker_queries(const struct server *s)
-{
-    return &s->dispatch.groups->worker_queries;
-}
 
 struct groups *
 server_groups(const struct server *s)
@@ -61,6 +54,14 @@ dispatch_wake(struct server *s)
 {
     s->dispatch.groups->has_work = true;
     loop_touch(s->loop);
+}
+
+void
+dispatch_on_frame(struct server *s, const struct addr *from, struct str text)
+{
+    if (!questions_on_frame(s, from, text))
+        groups_on_frame(server_groups(s), from, text, server_now(s));
+    dispatch_wake(s);
 }
 
 static void
@@ -170,7 +171,7 @@ dispatch_open(struct server *s, const struct addr *self, uint64_t nonce)
     list_init(&h->all);
     list_init(&h->awake);
     list_init(&h->own_workers);
-    workers_open(s);
+    questions_open(s, nonce);
     leftovers_init(&h->leftovers, s);
     buf_init(&h->damaged, 0);
     if (!server_store(s))
@@ -216,7 +217,7 @@ dispatch_close(struct server *s)
 {
     if (!s->dispatch.groups)
         return;
-    workers_close(s);
+    questions_close(s);
     buf_fini(&s->dispatch.groups->damaged);
     leftovers_fini(&s->dispatch.groups->leftovers);
     groups_free(s->dispatch.groups->groups);
@@ -596,7 +597,7 @@ dispatch_turn(struct server *s)
     if (h->has_yielded)
         return;
     h->has_work = false;
-    workers_turn(s);
+    questions_turn(s);
     bool is_asked = delays_are_pending(s) || groups_is_report_owed(h->groups);
 
     if (groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked) {

@@ -18,6 +18,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/dispatch/leftovers.h"
 #include "server/dispatch/own_worker.h"
+#include "server/dispatch/questions.h"
 #include "server/dispatch/workers.h"
 
 enum reader_kind { READER_DISPATCH, READER_BACKLOG, READER_GRANT, READER_DEAD_LETTER };
@@ -38,11 +39,10 @@ struct reader {
     uint64_t         group;
     /* A handle for pool_find() (base/pool.h). In a GRANT reader it names the worker's connection,
      * and in a DISPATCH reader it names the group's BACKLOG reader. */
-    uint64_t    worker;
-    uint64_t    take_serial; /* GRANT: serial of the pending take that it serves */
-    bool        is_at_end;
-    bool        is_parked;      /* DISPATCH: it has left the list `awake` until its group wakes */
-    const char *reason;         /* DEAD_LETTER: why the group gave up */
+    uint64_t worker;
+    uint64_t take_serial; /* GRANT: serial of the pending take that it serves */
+    bool     is_at_end;
+    bool     is_parked;         /* DISPATCH: it has left the list `awake` until its group wakes */
     struct granted_msg *wanted; /* GRANT, DEAD_LETTER: the messages to fetch */
     uint32_t            count, left; /* length of `wanted`; how many are not found yet */
     uint32_t            next;   /* all messages before this index of `wanted` have been found */
@@ -72,15 +72,15 @@ struct dispatch {
     bool                  has_ticked; /* since the last search for stale readers */
     /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
      * and start to write them to disk. It never skips two turns in a row. */
-    bool                  has_yielded;
-    uint64_t              take_serial; /* serial of the newest pending take or own worker */
-    struct list           own_workers;
-    struct worker_queries worker_queries;
-    struct leftovers      leftovers;
-    struct loop_timer     restate_timer;
-    uint64_t   restated;     /* number of the last restated definition among the own publishes */
-    size_t     recent_bytes; /* bytes in the `recent` caches of all readers */
-    struct buf damaged;      /* the keys and bodies of the records that the start found damaged */
+    bool              has_yielded;
+    uint64_t          take_serial; /* serial of the newest pending take or own worker */
+    struct list       own_workers;
+    struct questions  questions;
+    struct leftovers  leftovers;
+    struct loop_timer restate_timer;
+    uint64_t          restated; /* number of the last restated definition among the own publishes */
+    size_t            recent_bytes; /* bytes in the `recent` caches of all readers */
+    struct buf        damaged; /* the keys and bodies of the records that the start found damaged */
 };
 
 /* ---- group_records.c ---- */

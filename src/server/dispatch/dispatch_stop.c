@@ -36,7 +36,7 @@ dispatch_is_idle(void *server)
         if (kind == READER_GRANT || kind == READER_DEAD_LETTER)
             return false;
     }
-    return groups_can_hand_over(server_groups(s), lease_limit_ms, s);
+    return questions_are_answered(s) && groups_can_hand_over(server_groups(s), lease_limit_ms, s);
 }
 
 bool

@@ -1,16 +1,18 @@
 /* group_records.c - publishes the records of work groups, and applies those that reach the disk.
  *
  * core/groups/groups.h defines the records and composes their contents: the definition of a group,
- * its owner, and which messages are finished. */
+ * its owner, its pause, and which messages are finished. */
 #include "base/digits.h"
 #include "base/hash.h"
 #include "core/groups/groups_owner.h"
+#include "core/groups/groups_pause.h"
 #include "core/groups/groups_restate.h"
 #include "core/groups/groups_settings.h"
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/hook_group.h"
 #include "front/partners.h"
+#include "front/past.h"
 #include "front/releases.h"
 #include "front/take.h"
 #include "server/core_access.h"
@@ -96,6 +98,7 @@ server_group_has_room(struct conn *c)
     const struct server *s = c->server;
     bool                 has =
         s->engine->can_publish(s) || !server_services(s)->can_store(s) || s->life != LIFE_SERVING;
+    has = has && questions_have_room(s);
     if (!has)
         server_wait_busy(c);
     return has;
@@ -169,7 +172,39 @@ write_settings(struct server *s, const struct group_definition *made)
     return e;
 }
 
-/* `c` gets the answer, unless it is NULL. */
+/* Here and below, `c` gets the answer, unless it is NULL. */
+static enum err
+write_pause(struct server *s, struct conn *c, const struct group *g, enum pause_record kind,
+            uint64_t ref)
+{
+    struct buf headers = {0}, body = {0};
+    if (!group_write_pause(g, kind, &headers, &body))
+        return ERR_OK;
+    const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
+    enum err                  e = c ? server_publish(c, &args, ref) : server_publish_own(s, &args);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+enum err
+server_pause_group(struct conn *c, const struct group *g, bool pauses, uint64_t ref)
+{
+    return write_pause(c->server, c, g, pauses ? PAUSE_BEGIN : PAUSE_END, ref);
+}
+
+/* The owner and the pause belong to one generation, and a group that begins anew keeps both. */
+static enum err
+carry_over_records(struct server *s, const struct group_definition *made)
+{
+    const struct group *g    = groups_find(server_groups(s), made->name);
+    uint64_t            user = groups_owner(server_groups(s), made->name);
+    if (!g || !made->begins_anew)
+        return ERR_OK;
+    enum err e = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
+    return e == ERR_OK ? write_pause(s, NULL, g, PAUSE_CARRY_OVER, 0) : e;
+}
+
 static enum err
 write_definition(struct server *s, struct conn *c, const struct group_definition *made,
                  uint64_t ref)
@@ -188,7 +223,8 @@ write_definition(struct server *s, struct conn *c, const struct group_definition
 enum err
 dispatch_define_group(struct server *s, const struct group_definition *definition)
 {
-    return write_definition(s, NULL, definition, 0);
+    enum err e = carry_over_records(s, definition);
+    return e == ERR_OK ? write_definition(s, NULL, definition, 0) : e;
 }
 
 static void
@@ -235,19 +271,25 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     struct server *s      = c->server;
     bool           is_new = !groups_find(server_groups(s), made->name);
     uint64_t       user   = is_new ? server_group_owner(c) : 0;
-    if (is_new && !server_knows_log_end(c))
+    if ((is_new || made->begins_anew) && !server_knows_log_end(c))
         return ERR_BUSY;
     enum err e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
+    if (e == ERR_OK)
+        e = carry_over_records(s, made);
     if (e == ERR_BUSY)
         server_wait_busy(c);
     struct group_definition definition = *made;
     if (e == ERR_OK && is_new && made->starts_at_latest)
         definition.start = start_note_group(s, hash64(made->name));
+    else if (made->begins_anew && made->starts_at_latest)
+        definition.start = server_latest_vector(s);
     if (e == ERR_OK)
         e = write_definition(s, c, &definition, ref);
     if (e == ERR_OK && is_new)
         groups_reserve(server_groups(s), made->name, user, server_now(s));
     if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)
         (void)write_owner(s, made->name, 0); /* if this fails, the stale record is harmless */
+    if (e == ERR_OK && made->ends && !is_new)
+        (void)write_pause(s, NULL, groups_find(server_groups(s), made->name), PAUSE_DELETE, 0);
     return e;
 }

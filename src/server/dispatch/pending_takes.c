@@ -186,7 +186,8 @@ move_to_dead_letters(struct server *s, struct reader *r, const struct granted_ms
         settle_message(s, r, w->mark, GROUP_GONE);
         return;
     }
-    enum err err = dispatch_publish_dead_letter(s, group_name(g), e, r->reason, w->attempt);
+    enum err err = dispatch_publish_dead_letter(s, group_name(g), e,
+                                                group_failure_reason(g, w->mark), w->attempt);
     if (err == ERR_OK && !server_services(s)->has_batches)
         r->dead_number = server_own_publishes(s).taken;
     else if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
@@ -339,7 +340,6 @@ grant_start(struct server *s, struct reader *collected)
     if (r) {
         r->worker      = collected->worker;
         r->take_serial = collected->take_serial;
-        r->reason      = collected->reason;
         r->wanted      = collected->wanted;
         r->count = r->left = collected->count;
     } else { /* another broker may have a free reader */
@@ -379,7 +379,6 @@ grant_add(struct server *s, struct reader *next, const struct group_action *act)
         next->kind        = act->kind == GROUP_GIVE ? READER_GRANT : READER_DEAD_LETTER;
         next->group       = act->group;
         next->worker      = act->worker;
-        next->reason      = act->reason;
         next->wanted      = mem_resize(NULL, grant_capacity(s) * sizeof *next->wanted);
     }
     struct pending_take *waits = take_of_reader(s, next);

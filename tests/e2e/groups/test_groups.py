@@ -186,9 +186,9 @@ def test_workers_are_named(cluster):
             seen, = show(broker)["workers"]
             assert (seen["worker"], seen["messages"]) == (name, 1), seen
             assert seen["broker"].endswith(f":{b.port}") and seen["since"].endswith("Z")
-        refused = call(a, "g/done", id=f"{sent},0123456789abcdef-7")
+        refused = call(a, "g/done", id=f"{sent},0123456789abcdef-7", attempt=2)
         assert (refused.status, refused.json()["code"]) == (409, "not_leased")
-        assert f"{sent} (and 1 more): {name} at the broker {seen['broker']} has it" in refused.json()["detail"]
+        assert f"{sent} (and 1 more) has ended: {name} at the broker {seen['broker']} has it" in refused.json()["detail"]
         harness.wait_for(lambda: not show(a)["workers"], what="the end of the lease")
         for broker in a, b:
             refused = call(broker, "g/done", id=sent)

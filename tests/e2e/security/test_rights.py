@@ -400,6 +400,16 @@ def settle(scene, verb):
     return b'"settled":1' in client.call("POST", f"/groups/{scene.group}/{verb}?id={leased}")[1]
 
 
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="pause")
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="resume")
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="rewind")
+def control_group(scene, verb):
+    scene.make_group()
+    client = scene.http()
+    yield
+    return client.call("POST", f"/groups/{scene.group}/{verb}?start=1h")[0] == 200
+
+
 @row("HTTP DELETE /groups/{name}", SUBSCRIBE)
 def remove_group(scene):
     scene.make_group()
@@ -709,6 +719,16 @@ def show_group_by_json(scene):
     yield
     client.begin(type="group", group=scene.group)
     return scene.is_revealed(client.line())
+
+
+@row("JSON pause", SUBSCRIBE, verb="pause")
+@row("JSON resume", SUBSCRIBE, verb="resume")
+@row("JSON rewind", SUBSCRIBE, verb="rewind")
+def control_group_by_json(scene, verb):
+    scene.make_group()
+    client = scene.json()
+    yield
+    return client.call(type=verb, group=scene.group, start="1h").get("type") == "group"
 
 
 @row("JSON take", SUBSCRIBE)

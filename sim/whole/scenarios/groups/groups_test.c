@@ -483,7 +483,7 @@ SCENARIO(a_lease_is_adopted_at_its_last_moment)
     restart_broker(A);
     struct request *second = asks(B);
     net_delay(A, B, 400);
-    world_run_for(ends_ms - 50 - world_now_ms());
+    world_run_for(ends_ms - 50 - 2 * 400 - world_now_ms()); /* A first asks B for the lease */
     expect_text(member_of(expect_http(200, A, result("extend", first), ""), "settled"), "1");
     world_run_for(5000);
     expect_that(!is_answered(second));

@@ -261,7 +261,9 @@ static const struct api_field worker[] = {
 
 static const struct api_field group[] = {
     {"group", "string", ""},
-    {"topic", "string", "the filter; a hook may have several, one on each line"},
+    {"topic", "string", "the filters, one on each line"},
+    {"topics", "string[]", "the same filters, as a list"},
+    {"paused", "boolean", "true while the group hands out no messages"},
     {"lease_ms", "integer", "how long a worker has for a message"},
     {"retry_ms", "integer", "the delay before the second attempt"},
     {"attempts", "integer", "attempts before a message becomes a dead letter"},
@@ -282,6 +284,18 @@ static const struct api_field group[] = {
 
 static const struct api_field group_list[] = {
     {"groups", "Group[]", ""},
+    {0},
+};
+
+static const struct api_field group_paused[] = {
+    {"group", "string", ""},
+    {"paused", "boolean", ""},
+    {0},
+};
+
+static const struct api_field group_rewound[] = {
+    {"group", "string", ""},
+    {"rewound", "boolean", ""},
     {0},
 };
 
@@ -640,6 +654,8 @@ const struct api_schema api_schemas[] = {
     {"Worker", worker},
     {"Group", group},
     {"GroupList", group_list},
+    {"GroupPaused", group_paused},
+    {"GroupRewound", group_rewound},
     {"GroupDefined", group_defined},
     {"Taken", taken},
     {"Settled", settled},

@@ -1,0 +1,218 @@
+/* Tests the verdicts about a worker's result, and the text in which it travels. */
+#include "core/groups/groups_result.h"
+#include "tests/unit.h"
+
+#include "core/groups/groups_pause.h"
+#include "core/groups/groups_token.h"
+#include "tests/group_kit.h"
+
+enum { ASKED, HOLDER, WORKER = 7 };
+
+static struct office     o;
+static const struct mark first = {OFFICE_STREAM, 1};
+
+static void
+take_at_holder(void)
+{
+    o.gives = 0;
+    group_wait(office_group(&o, HOLDER), WORKER, 2);
+    office_run(&o);
+}
+
+/* Returns a result for the first of the holder's two messages. */
+static struct group_result
+result_fixture(enum group_verb verb)
+{
+    struct group_result r;
+    office_open(&o, 2);
+    o.published = 2;
+    for (; o.read < 2; o.read++)
+        group_on_message(office_group(&o, ASKED), (struct mark){OFFICE_STREAM, o.read + 1},
+                         (struct wall){1}, STR("t"), 0);
+    take_at_holder();
+    group_result_init(&r, office_group(&o, ASKED), 1);
+    r.marks[r.count++] = first;
+    r.verb             = verb;
+    r.token            = group_lease_token(office_group(&o, HOLDER), first);
+    return r;
+}
+
+static void
+close_fixture(struct group_result *r)
+{
+    group_result_fini(r);
+    office_close(&o);
+}
+
+/* Returns the number of questions that the holder got. */
+static int
+forward_result(struct group_result *r)
+{
+    struct buf text      = {0};
+    int        questions = 0;
+    group_apply_result(office_group(&o, ASKED), r, o.now);
+    group_result_write(r, &text);
+    for (bool asks = true; asks; questions++) {
+        struct group_result copy;
+        assert_true(group_result_parse(&copy, buf_str(&text)));
+        group_apply_result(office_group(&o, HOLDER), &copy, o.now);
+        assert_int_equal(group_confirm_result(office_group(&o, HOLDER), &copy, false),
+                         copy.verdicts[0] != VERDICT_STORING);
+        office_run(&o);
+        assert_true(group_confirm_result(office_group(&o, HOLDER), &copy, true));
+        buf_reset(&text);
+        asks = group_result_merge(r, (struct str){copy.verdicts, copy.count}, &text);
+        group_result_fini(&copy);
+    }
+    buf_fini(&text);
+    return questions;
+}
+
+/* A verb would not reach the holder, or would need more questions than it should. */
+static void
+the_holder_applies_each_verb(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2 * (VERB_EXTEND + 1); i++) {
+        struct group_result r = result_fixture((enum group_verb)(i / 2));
+        r.token               = i % 2 ? r.token : 0;
+        group_result_set_reason(&r, STR(" a\r\nb\x1b "));
+        assert_false(group_holds_result(office_group(&o, ASKED), &r));
+        assert_true(group_holds_result(office_group(&o, HOLDER), &r));
+        bool searches = r.token == 0 && r.verb != VERB_DONE && r.verb != VERB_EXTEND;
+        assert_int_equal(forward_result(&r), 1 + searches);
+        assert_int_equal(group_is_done(office_group(&o, ASKED), first), r.verb == VERB_DONE);
+        /* The kit publishes no dead letter. */
+        assert_int_equal(group_result_count_below(&r, VERDICT_SETTLED),
+                         r.verb == VERB_FAIL_FINALLY);
+        if (r.verb == VERB_FAIL_FINALLY)
+            assert_string_equal(group_failure_reason(office_group(&o, HOLDER), first), "a b\\x1b");
+        close_fixture(&r);
+    }
+}
+
+/* A result would count with another token, or in a group for which no rights were checked. */
+static void
+a_changed_result_settles_nothing(void **state)
+{
+    (void)state;
+    for (int bit = 0; bit < 67; bit++) {
+        struct group_result r = result_fixture(VERB_DONE);
+        r.token ^= bit < 64 ? UINT64_C(1) << bit : 0;
+        r.filter_hash += bit == 64;
+        r.generation += bit == 65;
+        r.attempt = 1 + (bit == 66);
+        forward_result(&r);
+        group_adopt_result(office_group(&o, ASKED), &r, &(struct vector){0}, o.now);
+        assert_int_equal(group_result_first_below(&r, VERDICT_FOUND), 0);
+        close_fixture(&r);
+    }
+}
+
+/* Without the holder, "done" would not count, or would although an older broker may hold a lease.
+ */
+static void
+done_counts_unless_a_broker_objects(void **state)
+{
+    (void)state;
+    for (int objection = 0; objection < 3; objection++) {
+        struct group_result r = result_fixture(VERB_DONE);
+        group_result_merge_older(&r, (struct mark){OFFICE_STREAM, 1 + (objection == 1)},
+                                 objection == 2);
+        group_adopt_result(office_group(&o, ASKED), &r, &(struct vector){0}, o.now);
+        office_run(&o);
+        assert_int_equal(group_is_done(office_group(&o, HOLDER), first), objection == 0);
+        assert_int_equal(group_result_first_below(&r, VERDICT_STORING), objection == 0);
+        close_fixture(&r);
+    }
+}
+
+/* A damaged frame would be taken for a result. */
+static void
+malformed_text_is_refused(void **state)
+{
+    static const char *const texts[] = {"0 1 0", "0 1 5 0 0 0 0 b 1 1 ", "0 1 0 0 0 0 0  1 1 ",
+                                        "0 1 0 0 0 0 0 bb 1 1 ", "0 1 4 86400001 0 0 0 b 1 1 "};
+    struct group_result      r;
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        assert_false(group_result_parse(&r, str_of(texts[i])));
+        group_result_fini(&r);
+    }
+    assert_true(group_result_parse(&r, STR("0 1 0 0 0 0 0 ab 9 1 0 2 ")));
+    assert_int_equal(r.marks[1].stream, 9);
+    assert_false(group_result_merge(&r, STR("i"), NULL));
+    assert_int_equal(group_result_count_below(&r, VERDICT_SETTLED), 2);
+    group_result_fini(&r);
+}
+
+static void
+write_pause(enum pause_record kind)
+{
+    struct buf headers = {0}, body = {0};
+    assert_true(group_write_pause(office_group(&o, ASKED), kind, &headers, &body));
+    office_record(&o, &headers, &body);
+    office_run(&o);
+}
+
+/* A rewind would end a pause, or leave the earlier tokens valid. */
+static void
+a_rewind_keeps_the_pause_and_voids_the_tokens(void **state)
+{
+    struct group_result           r       = result_fixture(VERB_DONE);
+    struct group                 *g       = office_group(&o, ASKED);
+    struct buf                    headers = {0}, body = {0};
+    const struct group_definition anew = {
+        .name = STR("g"), .filter = STR("t"), .options = *group_options_of(g), .begins_anew = true};
+    (void)state;
+    assert_false(group_write_pause(g, PAUSE_CARRY_OVER, &headers, &body));
+    write_pause(PAUSE_BEGIN);
+    write_pause(PAUSE_CARRY_OVER);
+    assert_int_equal(group_token_origin(g, r.token), TOKEN_OF_OTHER_PROCESS);
+    groups_define(o.at[ASKED], &anew, &headers, &body);
+    office_record(&o, &headers, &body);
+    assert_int_equal(group_generation(g), 1);
+    assert_int_equal(group_token_origin(g, r.token), TOKEN_INVALID);
+    o.read = 0;
+    take_at_holder();
+    assert_int_equal(o.gives, 0);
+    write_pause(PAUSE_END);
+    assert_int_not_equal(o.gives, 0);
+    close_fixture(&r);
+}
+
+/* After the grace of a worker that has left, the last attempts would come together. */
+static void
+a_suspect_comes_alone(void **state)
+{
+    struct group_result r = result_fixture(VERB_DONE);
+    (void)state;
+    for (int attempt = 1; attempt < 10; attempt++) {
+        assert_int_equal(o.gives, 2);
+        assert_false(group_worker_has_suspect(office_group(&o, HOLDER), WORKER));
+        groups_set_worker_grace(o.at[HOLDER], WORKER, 100);
+        groups_worker_left(o.at[HOLDER], WORKER, o.now);
+        assert_true(group_is_leased_to(office_group(&o, HOLDER), first, WORKER, (uint64_t)attempt));
+        o.now.ms += 100;
+        office_run(&o);
+        o.now.ms += 600000;
+        take_at_holder();
+    }
+    assert_int_equal(o.gives, 1);
+    assert_true(group_worker_has_suspect(office_group(&o, HOLDER), WORKER));
+    close_fixture(&r);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_holder_applies_each_verb),
+        cmocka_unit_test(a_changed_result_settles_nothing),
+        cmocka_unit_test(done_counts_unless_a_broker_objects),
+        cmocka_unit_test(malformed_text_is_refused),
+        cmocka_unit_test(a_rewind_keeps_the_pause_and_voids_the_tokens),
+        cmocka_unit_test(a_suspect_comes_alone),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
