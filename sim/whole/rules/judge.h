@@ -89,6 +89,8 @@ bool judge_were_disks_lost(const struct judge *j, const struct attempt *a);
 uint32_t judge_copies_met(const struct judge *j, const struct message *m);
 /* Returns when a commit that is due at `due` is on the broker's disk, unless the broker crashes. */
 int64_t judge_find_commit_end(const struct judge *j, uint32_t broker, int64_t due);
+/* May wrong clocks have put this acknowledged, delayed message off until the end of the run? */
+bool judge_is_not_due(const struct judge *j, const struct message *m);
 /* Is the time of the copy true, since nobody had set its origin's clock? */
 bool judge_has_true_time(const struct judge *j, const struct copy *c);
 /* Could the origin of `second` not know of `first` when it published the same message again? */

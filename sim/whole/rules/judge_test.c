@@ -424,6 +424,25 @@ set_clocks_later(void)
 }
 
 static void
+set_clock_back(void)
+{
+    step_clock(A, T - 1000, -DAY_MS);
+}
+
+static void
+set_clock_back_for_a_while(void)
+{
+    set_clock_back();
+    step_clock(A, T + 30000, DAY_MS);
+}
+
+static void
+set_clock_back_a_little(void)
+{
+    step_clock(A, T - 1000, -20000);
+}
+
+static void
 set_clocks_alike(void)
 {
     step_clock(A, 600, -20000);
@@ -1359,6 +1378,12 @@ publish_delayed(uint32_t origin, int64_t at)
 }
 
 static void
+delayed_is_missing(void)
+{
+    publish(MESSAGE_DELAYED, 1, T - 5000)->delay_ms = 5000;
+}
+
+static void
 delayed_is_early(void)
 {
     publish_delayed(A, T - 100);
@@ -1731,6 +1756,7 @@ static const struct damage damages[] = {
     EXCUSED(key_is_stored_twice, key_is_stored_once, cut, key_not_announced),
     NOT_EXCUSED(key_is_stored_twice, key_is_stored_once, leap_later),
     EXCUSED(key_is_stored_twice, key_is_stored_once, set_clock, key_expired_by_clock),
+    EXCUSED(delayed_is_missing, acknowledged_is_stored, set_clock_back, not_due_by_clock),
     FORBIDDEN(delayed_is_early, delay_is_kept),
     EXCUSED(delayed_is_late, delay_is_kept, crash, delay_waits_for_cluster),
     EXCUSED(delayed_comes_twice, delayed_is_published_once, cut, delayed_published_by_two),
@@ -1798,6 +1824,10 @@ static const struct damage damages[] = {
     NOT_EXCUSED(delayed_is_late, delay_is_kept, set_clock_a_little),
     NOT_EXCUSED(delayed_is_late, delay_is_kept, set_clocks_later),
     NOT_EXCUSED(delayed_is_late, delay_is_kept, set_clocks_alike),
+    NOT_EXCUSED(delayed_is_missing, acknowledged_is_stored, set_clock_back_for_a_while),
+    NOT_EXCUSED(delayed_is_missing, acknowledged_is_stored, set_clock_back_a_little),
+    NOT_EXCUSED(delayed_is_missing, acknowledged_is_stored, set_clocks_later),
+    NOT_EXCUSED(delayed_is_missing, acknowledged_is_stored, set_clocks_alike),
     NOT_EXCUSED(delayed_is_early, delay_is_kept, set_clock),
     NOT_EXCUSED(hook_skips, hook_gets_each, remove_when_old),
     EXCUSED(hook_skips, hook_gets_each, remove_in_cut, removed_by_retention),

@@ -135,6 +135,23 @@ is_late(struct judge *j, const struct copy *sent, int64_t at)
                               at <= timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
 }
 
+bool
+judge_is_not_due(const struct judge *j, const struct message *m)
+{
+    int64_t end = j->history->ended_at - BOUND_not_due_by_clock;
+    EACH_LINKED(attempt, a, m->attempts) {
+        int64_t accepted_by = earlier_of(a->answered_at, judge_acknowledged(m)->answered_at);
+        int64_t lead_ms     = find_lead(j, a->broker, a->sent_at, accepted_by).most_ms;
+        EACH_ROW(term, term, j->history, terms) {
+            int64_t skew_ms = lead_ms - find_lead(j, term->broker, end, NEVER).least_ms;
+            if (term->to >= end && skew_ms > 0 &&
+                timeline_after(j->timeline, accepted_by, m->delay_ms + skew_ms) > end)
+                return true;
+        }
+    }
+    return false;
+}
+
 /* A copy has the time of its origin's clock, and a clock that was set back shows some times twice.
  * So each span between two steps of that clock is tried. */
 static bool

@@ -89,10 +89,9 @@ static void
 check_is_stored(struct judge *j, const struct message *m)
 {
     const struct attempt *a = judge_acknowledged(m);
-    /* By a clock that was set back, a delayed message may not be due yet. */
     if (!a || m->copies ||
-        (m->kind == MESSAGE_DELAYED &&
-         timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER)) ||
+        judge_excuses(j, EXCEPTION_not_due_by_clock,
+                      m->kind == MESSAGE_DELAYED && judge_is_not_due(j, m)) ||
         judge_excuses(j, EXCEPTION_removed_by_retention,
                       losses_is_removed_everywhere(
                           j, (struct change){m, a->broker, a->sent_at, a->answered_at})) ||
