@@ -205,6 +205,9 @@ struct mqtt_session {
      * stored elsewhere, may await PUBREL although its bit is not set (cluster/qos2_dedup.h). */
     uint64_t dedup_stamp;
 
+    /* The forks whose publishes dedup_stamp accounts for. */
+    const struct session_lineage *lineage; /* lazy */
+
     /* The server numbers the broker's own publishes from 1 (struct own_publishes in front/take.h).
      * This is the number of the publish that carried the session's latest record.  That record is
      * on disk, or lost, once own_publishes.answered has reached this number. */
@@ -244,9 +247,6 @@ struct mqtt_session {
     /* Used at startup: the saved session had not yet received all of its retained messages. */
     bool resends_retained;
 
-    /* mqtt_dedup_on_late_takeover() has set dedup_stamp since the client's latest connection. */
-    bool limits_dedup_stamp;
-
     /* A subscription has, or had, the No Local option, so the client's publishes must be marked
      * with their publisher. */
     bool has_no_local;
@@ -262,7 +262,8 @@ struct mqtt_session {
 
 /* Every initialiser of a struct mqtt_session has to include this. */
 #define MQTT_SESSION_LAZY_PARTS                                                                    \
-    .shared = LAZY_ZEROS, .resend_filters = LAZY_ZEROS, .history = LAZY_ZEROS, .replica = LAZY_ZEROS
+    .shared = LAZY_ZEROS, .resend_filters = LAZY_ZEROS, .history = LAZY_ZEROS,                     \
+    .replica = LAZY_ZEROS, .lineage = LAZY_ZEROS
 
 /* ---- a connection ---- */
 

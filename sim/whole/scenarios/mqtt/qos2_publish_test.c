@@ -509,6 +509,84 @@ SCENARIO(a_stale_session_that_wins_does_not_hide_a_reused_identifier)
     expect_text(stored(A, "t"), "x");
 }
 
+/* The meter leaves a fork with a high stamp at B, and then an unfinished publish in a fork at A.
+ * A hands its fork over to C before it has heard of the one at B. */
+static void
+lend_fork_before_rival_is_known(bool restarts_a)
+{
+    start_cluster(3);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=2");
+    world_run_for(2000);
+    reconnects(meter, B, "present=1");
+    net_isolate(1 << B);
+    net_reset(A, B);
+    net_reset(C, B);
+    advance_stamps(B);
+    reconnects(meter, B, "present=1");
+    closes(meter);
+    reconnects(meter, A, "present=1");
+    publish_without_answer(meter);
+    reconnects(meter, C, "present=1");
+    machine_kill(C);
+    if (restarts_a)
+        stop_broker(A);
+    net_heal_all();
+    if (restarts_a)
+        start_broker(A);
+    world_run_for(15000);
+    reconnects(meter, A, "present=1");
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
+    world_run_for(3000);
+    expect_text(stored(A, "t"), "x");
+}
+
+/* A broker would take any later session for the continuation of the one that it has lent. */
+SCENARIO(another_fork_does_not_hide_the_publish_of_a_lent_copy)
+{
+    lend_fork_before_rival_is_known(false);
+}
+
+SCENARIO(another_fork_does_not_hide_the_publish_of_a_restored_lent_copy)
+{
+    lend_fork_before_rival_is_known(true);
+}
+
+/* A forked session leaves A with an unfinished publish, and goes back and forth between B and C.
+ * The meter finishes the publish there, so an equal one at A is a new message. */
+static void
+return_with_lent_fork(uint32_t move_count)
+{
+    start_cluster(3);
+    struct actor *meter = connects(B, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    machine_kill(B);
+    reconnects(meter, A, "present=1");
+    restart_after_crash(B);
+    await_cluster();
+    publish_without_answer(meter);
+    for (uint32_t i = 0; i < move_count; i++)
+        reconnects(meter, i % 2 ? C : B, "present=1");
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
+    receives(meter, "PUBREC id=7 reason=0");
+    sends(meter, "PUBREL id=7");
+    receives(meter, "PUBCOMP id=7");
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x x");
+}
+
+/* A broker would take the continuation of its lent copy for another fork, and drop a message. */
+SCENARIO(an_equal_publish_is_new_when_a_lent_fork_returns)
+{
+    return_with_lent_fork(1);
+}
+
+SCENARIO(an_equal_publish_is_new_when_a_lent_fork_returns_after_many_moves)
+{
+    return_with_lent_fork(6);
+}
+
 /* A broker with a copy of its peer's disk would hand its session over as if that knew of all
  * publishes in the log, including those that the client has made since the copy. */
 SCENARIO(a_cloned_session_does_not_hide_a_later_publish)
@@ -545,7 +623,8 @@ SCENARIO(a_higher_stamp_does_not_undo_a_late_takeover)
     start_cluster(1);
     mqtt_dedup_on_late_takeover(&session);
     session.ownership.stamp = 9;
-    expect_that(mqtt_dedup_stamp_limit(&session) == 5);
+    expect_that(mqtt_dedup_stamp_limit(&session, &(struct session_image){0}) == 5);
+    LAZY_FREE(session.lineage);
 }
 
 /* The store's thread would be quicker than the loop, so that the message was on the disk of the

@@ -302,11 +302,9 @@ mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint6
     if (!p || p->lamport != lamport || !s || !mqtt_is_restored(s))
         return;
     add_fetched(mqtt->dedup, p);
-    /* The session lacks this identifier, so its next broker has to look in the log.  The stamp
-     * avoids that of the connection, which has a meaning for mqtt_dedup_stamp_limit(). */
+    /* The session lacks this identifier, so its next broker has to look in the log. */
     if (!s->is_dedup_inherited) {
-        s->dedup_stamp =
-            lamport > 1 && lamport - 1 == s->ownership.stamp ? lamport - 2 : lamport - 1;
+        s->dedup_stamp        = lamport - 1;
         s->is_dedup_inherited = true;
     }
     mqtt_save_later(s);
@@ -492,24 +490,61 @@ mqtt_dedup_known_stamp(const struct mqtt_session *s)
 }
 
 void
+mqtt_dedup_set_lineage(struct mqtt_session *s, struct session_lineage lineage)
+{
+    if (memcmp(s->lineage, &lineage, sizeof lineage) != 0)
+        *(struct session_lineage *)LAZY_EDIT(s->lineage) = lineage;
+}
+
+void
+mqtt_dedup_extend_lineage(struct mqtt_session *s)
+{
+    struct session_lineage lineage = *s->lineage;
+    if (mqtt_is_lent(s) || s->awaiting_pubrel_count == 0)
+        return;
+    /* A restored session may have given up its stamp. */
+    lineage.stamp[0] = s->ownership.stamp > 0 ? s->ownership.stamp : server_stamp(s->server);
+    mqtt_dedup_set_lineage(s, lineage);
+}
+
+void
+mqtt_dedup_on_connect(struct mqtt_session *s)
+{
+    struct session_lineage shifted = {0};
+    if (s->lineage->stamp[0] == 0)
+        return;
+    for (uint32_t i = 1; i < LINEAGE_STAMPS; i++)
+        shifted.stamp[i] = s->lineage->stamp[i - 1];
+    mqtt_dedup_set_lineage(s, shifted);
+}
+
+void
 mqtt_dedup_on_late_takeover(struct mqtt_session *s)
 {
     if (mqtt_is_lent(s) || s->awaiting_pubrel_count == 0)
         return;
     s->dedup_stamp        = s->ownership.stamp;
     s->is_dedup_inherited = true;
-    s->limits_dedup_stamp = true;
+    mqtt_dedup_extend_lineage(s);
 }
 
-/* The row lacks the flag, but only the function above leaves an inherited stamp that equals that of
- * the connection.  The flag covers a session that took a higher stamp as its connection closed. */
-uint64_t
-mqtt_dedup_stamp_limit(const struct mqtt_session *s)
+/* A full lineage may have dropped the stamp.  The session then counts as a descendant, because a
+ * duplicate is better than a loss. */
+static bool
+may_descend_from(const struct session_lineage *lineage, uint64_t stamp)
 {
-    if (!s || !s->is_dedup_inherited)
+    for (uint32_t i = 0; i < LINEAGE_STAMPS; i++)
+        if (lineage->stamp[i] == stamp)
+            return true;
+    return stamp < lineage->stamp[LINEAGE_STAMPS - 1];
+}
+
+uint64_t
+mqtt_dedup_stamp_limit(const struct mqtt_session *s, const struct session_image *image)
+{
+    if (!s || s->lineage->stamp[0] == 0 || may_descend_from(&image->lineage, s->lineage->stamp[0]))
         return UINT64_MAX;
-    return s->limits_dedup_stamp || s->dedup_stamp == s->ownership.stamp ? s->dedup_stamp
-                                                                         : UINT64_MAX;
+    return mqtt_dedup_known_stamp(s);
 }
 
 void

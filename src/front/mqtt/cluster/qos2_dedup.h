@@ -35,6 +35,11 @@
  * released it at another broker: the rule for a message that came by replication applies.  A
  * handover carries these digests too, because the next broker may have restarted and lost its own.
  *
+ * A dedup_stamp says nothing about the publishes in another fork of the session, and stamps cannot
+ * tell a fork from a continuation.  So a broker that gives up a fork with unfinished publishes adds
+ * that connection to the session's "lineage", which travels in rows and handovers.  If the session
+ * comes back without the entry, the broker lowers its dedup_stamp to that of the local copy.
+ *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 #define FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
@@ -52,6 +57,7 @@ struct mqtt_packet;
 struct mqtt_server;
 struct mqtt_session;
 struct session_image;
+struct session_lineage;
 
 enum { DEDUP_PUBLISHES_MAX = 65536 };
 
@@ -144,11 +150,18 @@ void mqtt_dedup_load_fetched(struct mqtt_session *s, const struct session_image 
 void mqtt_dedup_on_replaced(const struct mqtt_session *s);
 /* Returns the dedup_stamp that another broker may assume if it continues the session. */
 uint64_t mqtt_dedup_known_stamp(const struct mqtt_session *s);
+/* Gives the session this lineage.  An empty one needs no memory. */
+void mqtt_dedup_set_lineage(struct mqtt_session *s, struct session_lineage lineage);
+/* Call this before a fork is handed over.  Adds the client's latest connection to the lineage if a
+ * publish waits for PUBREL, unless the session is lent already. */
+void mqtt_dedup_extend_lineage(struct mqtt_session *s);
+/* Makes room in the lineage for a connection that has just been accepted. */
+void mqtt_dedup_on_connect(struct mqtt_session *s);
 /* Call this when a late TAKE or record wins against the session.  The winning connection may be an
  * earlier one, and its session then knows nothing of the publishes at this broker. */
 void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
-/* Returns the highest dedup_stamp that a session may have if it replaces `s`, which may be NULL. */
-uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s);
+/* Returns the highest dedup_stamp that `image` may have if it replaces `s`, which may be NULL. */
+uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s, const struct session_image *image);
 /* Applies that limit to the new session, which may be NULL too. */
 void mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit);
 /* For a session that came from a copy: frees each identifier whose message this broker does not

@@ -11,6 +11,7 @@ mqtt_snapshot_head(const struct mqtt_session *s)
         .id          = s->id,
         .stamp       = s->ownership.stamp,
         .dedup_stamp = s->dedup_stamp,
+        .lineage     = *s->lineage,
         .expiry_s    = s->expiry_s,
         .left_at     = {s->conn || s->left_at.ms < 0 ? 0 : s->left_at.ms},
         .id_last     = s->flights.id_last,

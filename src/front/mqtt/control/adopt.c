@@ -267,7 +267,7 @@ adopt_handover(struct conn *c, struct mqtt_session *own, const struct taken *tak
 {
     bool     is_copy = taken->session->kind != HANDOVER_SESSION;
     bool     is_sure = !is_copy && record->image.stamp <= image->stamp;
-    uint64_t limit   = mqtt_dedup_stamp_limit(own);
+    uint64_t limit   = mqtt_dedup_stamp_limit(own, image);
     /* A copy does not know which QoS 0 messages the client got here just before a crash. */
     uint64_t             qos0_from_lsn = own && is_copy ? own->qos0_from_lsn : 0;
     struct mqtt_session *s             = replace_copy(mqtt_server_of(c), image->client, own);

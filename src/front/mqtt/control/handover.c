@@ -139,6 +139,8 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
     if (d->is_late)
         mqtt_replica_on_late_takeover(s);
     mqtt_session_quit_shares(s);
+    if (s->is_forked)
+        mqtt_dedup_extend_lineage(s);
     pack_with_position(mqtt, s, reply);
     reply->what.kind  = mqtt_is_lent(s) ? HANDOVER_LENT : HANDOVER_SESSION;
     reply->what.stamp = s->ownership.stamp;

@@ -1,5 +1,6 @@
 #include "front/mqtt/control/install.h"
 
+#include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/output/sys.h"
 
 void
@@ -12,6 +13,7 @@ mqtt_install_image(struct mqtt_session *s, const struct session_image *image)
     s->is_dedup_inherited = image->flags & SESSION_DEDUP_INHERITED;
     s->dedup_stamp        = image->dedup_stamp;
     s->flights.id_last    = image->id_last;
+    mqtt_dedup_set_lineage(s, image->lineage);
     IMAGE_EACH (struct image_receipt, r, image->receipts)
         mqtt_set_awaiting_pubrel(s, r->id, true);
     IMAGE_EACH (struct flight, from, image->flights) {

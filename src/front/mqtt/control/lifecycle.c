@@ -73,6 +73,7 @@ mqtt_session_free(struct mqtt_session *s)
     mem_free(s->history->flight);
     LAZY_FREE(s->history);
     LAZY_FREE(s->replica);
+    LAZY_FREE(s->lineage);
     mem_free(s->timer);
     mem_free(s->awaiting_pubrel);
     mem_free(s->will);

@@ -8,6 +8,7 @@
 #include "front/cluster.h"
 #include "front/drain.h"
 #include "front/mqtt/cluster/packet_ids.h"
+#include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/control/adopt.h"
@@ -103,8 +104,8 @@ finish_accepted(struct mqtt_conn *m, struct mqtt_session *s, const struct mqtt_t
     /* If no broker was asked, a cut may have begun unnoticed. */
     report_connection(s, a->taken.stamp, !is_complete || (has_others && a->is_here && !is_new));
     m->rival_at               = server_now(s->server);
-    s->limits_dedup_stamp     = false;
     s->position.has_old_stamp = s->ownership.has_moved;
+    mqtt_dedup_on_connect(s);
     mqtt_replica_send_again(s); /* the replicas at the peers have the old stamp */
     if (!has_others)
         return;

@@ -46,6 +46,8 @@ draw_image(struct prng *r)
     image.seen_stamp      = draw(r);
     image.pubrel_scan_lsn = draw(r);
     image.id_last         = (uint16_t)draw(r);
+    for (uint32_t i = 0; i < LINEAGE_STAMPS; i++)
+        image.lineage.stamp[i] = prng_below(r, 2) ? draw(r) : 0;
     for (uint16_t i = 1, count = (uint16_t)prng_below(r, ITEMS_MAX); i <= count; i++) {
         const struct flight f = {
             .id = i, .lsn = draw(r), .mark = {i, draw(r)}, .wants_pubrec = prng_below(r, 2)};
@@ -138,6 +140,8 @@ each_format_returns_its_image(void **state)
         assert_true(format == VALUE || read.stamp == image.stamp);
         if (format != RECORD)
             assert_same_handshakes(&image, &read);
+        if (format == ROW || format == HANDOVER)
+            assert_memory_equal(&read.lineage, &image.lineage, sizeof image.lineage);
         if (format == HANDOVER || format == VALUE)
             assert_true(vector_covers(&read.seen, &image.seen));
         read.client = image.client; /* a row and a record are found by the client id */

@@ -15,7 +15,7 @@
  * A zeroed image is empty.  An image owns its lists and its vector, which image_fini() frees.  It
  * borrows its texts, from the encoded bytes or from the session.  Decoders accept any bytes, and
  * overwrite *image, which needs image_fini() whatever they return.  Encoders append to `out`, a
- * buffer without a limit.  Older releases read and write the same bytes. */
+ * buffer without a limit.  Older releases ignore the fields that were appended since. */
 #ifndef FRONT_MQTT_IMAGE_IMAGE_H
 #define FRONT_MQTT_IMAGE_IMAGE_H
 
@@ -68,6 +68,15 @@ struct image_receipt {
     bool     is_unstored; /* the message is still on its way to the disk */
 };
 
+enum { LINEAGE_STAMPS = 4 };
+
+/* The stamps of the last connections that have left unfinished QoS 2 publishes in a fork from which
+ * the session descends (cluster/qos2_dedup.h).  The first entry is reserved for the client's latest
+ * connection, and the others follow from new to old.  An unused entry is 0. */
+struct session_lineage {
+    uint64_t stamp[LINEAGE_STAMPS];
+};
+
 /* The members have the meanings of those in struct subscription (front/mqtt/subscriptions.h). */
 struct image_subscription {
     struct str filter, history;
@@ -113,6 +122,8 @@ struct session_image {
 
     uint64_t pubrel_scan_lsn;
     uint16_t id_last; /* the packet id that the broker chose last */
+
+    struct session_lineage lineage;
 
     struct buf flights;          /* struct flight, sorted by lsn and then by the order of sending */
     struct buf receipts;         /* struct image_receipt, sorted by id */

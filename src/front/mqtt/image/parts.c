@@ -93,6 +93,26 @@ image_get_fetched(struct str *from, struct session_image *image)
 }
 
 void
+image_put_lineage(struct buf *out, const struct session_image *image)
+{
+    uint32_t count = LINEAGE_STAMPS;
+    while (count > 0 && image->lineage.stamp[count - 1] == 0)
+        count--;
+    if (count > 0)
+        mqtt_field_put(out, count);
+    for (uint32_t i = 0; i < count; i++)
+        mqtt_field_put(out, image->lineage.stamp[i]);
+}
+
+void
+image_get_lineage(struct str *from, struct session_image *image)
+{
+    uint64_t count = mqtt_field_get(from);
+    for (uint32_t i = 0; i < count && i < LINEAGE_STAMPS; i++)
+        image->lineage.stamp[i] = mqtt_field_get(from);
+}
+
+void
 image_put_filters(struct buf *out, const struct buf *filters)
 {
     mqtt_field_put(out, IMAGE_COUNT(struct str, *filters));

@@ -24,6 +24,10 @@ void image_get_digests(struct str *from, struct session_image *image);
 void image_put_fetched(struct buf *out, const struct session_image *image);
 void image_get_fetched(struct str *from, struct session_image *image);
 
+/* A count, and the stamps of the lineage.  This part comes last, and is left out if it is empty. */
+void image_put_lineage(struct buf *out, const struct session_image *image);
+void image_get_lineage(struct str *from, struct session_image *image);
+
 /* A count, and the texts of a list of filters. */
 void image_put_filters(struct buf *out, const struct buf *filters);
 void image_get_filters(struct str *from, struct buf *filters);
