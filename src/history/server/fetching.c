@@ -124,6 +124,7 @@ on_asked(struct statistics_job *job, struct server *s)
     struct fetching *f = &s->statistician->fetching;
     f->state           = ((struct fetch_job *)job)->state;
     f->link_ups        = ((struct fetch_job *)job)->members.link_ups;
+    f->missed_streams  = ((struct fetch_job *)job)->members.missed_streams;
     f->hole_size       = job->status.hole_messages;
     f->ask_at          = mono_after(server_now(s), f->state == EXCHANGE_BUSY ? BUSY_MS : IDLE_MS);
     statistician_wake(s, f->state == EXCHANGE_BUSY ? BUSY_MS : 0); /* the rows are next */
@@ -266,7 +267,9 @@ fetching_state(const struct server *s)
     const struct statistician *x = s->statistician;
     if (!server_has_others(s))
         return EXCHANGE_DONE;
-    bool is_outdated = x->status.hole_messages > x->fetching.hole_size ||
-                       x->fetching.link_ups != server_link_ups(s);
+    bool is_outdated =
+        x->status.hole_messages > x->fetching.hole_size ||
+        x->fetching.link_ups != server_link_ups(s) ||
+        x->fetching.missed_streams != broker_gossip(server_broker(s))->missed_streams;
     return is_outdated ? EXCHANGE_BUSY : x->fetching.state;
 }

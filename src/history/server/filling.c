@@ -72,7 +72,7 @@ struct filling {
     struct list received;
     uint32_t    received_count; /* including those that are being answered */
 
-    uint64_t      hole_serial;
+    uint64_t      hole_serial, link_ups;
     struct source source[MEMBERS_MAX];
     uint32_t      source_count, current;
 
@@ -455,6 +455,13 @@ ask_if_due(struct server *s)
         f->source_count = 0;
         f->state        = PASS_IDLE;
         f->due_at       = mono_after(server_now(s), x->history.is_refilling ? 0 : QUIET_MS);
+    }
+    if (f->link_ups != server_link_ups(s)) { /* the old link may have lost a question or answer */
+        f->link_ups = server_link_ups(s);
+        for (uint32_t i = 0; i < f->source_count; i++)
+            f->source[i].retry_at = server_now(s);
+        if (f->state == PASS_ASKED)
+            send_exchange(s, &f->source[f->current].addr, &f->question);
     }
     if (!mono_reached(server_now(s), f->due_at))
         return;

@@ -704,16 +704,17 @@ server_statistics_report(const struct server *s)
     bool is_lagging = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
     bool is_fetching =
         has_hole && (fetching_state(s) != EXCHANGE_DONE || !span_is_empty(r.status.hole));
-    bool is_starting = x->history.phase != HISTORY_COMPLETE;
+    /* Until each reachable member has made its offer, the broker does not know its hole. */
+    bool is_unsure = x->history.phase != HISTORY_COMPLETE || fetching_state(s) == EXCHANGE_BUSY;
     bool is_damaged =
         (r.status.kept_file_count > 0 && is_alone) || !span_is_empty(r.status.damaged);
     warnings_write(s, r.warning, sizeof r.warning);
-    r.state = r.problem                                                            ? "paused"
-              : x->status.is_repairing                                             ? "repairing"
-              : is_starting || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
-              : is_damaged                                                         ? "damaged"
-              : x->status.room == ROOM_NONE                                        ? "full"
-                                                                                   : "ok";
+    r.state = r.problem                                                          ? "paused"
+              : x->status.is_repairing                                           ? "repairing"
+              : is_unsure || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
+              : is_damaged                                                       ? "damaged"
+              : x->status.room == ROOM_NONE                                      ? "full"
+                                                                                 : "ok";
     r.status.refused += x->refused_count;
     if (!x->has_room || x->status.failure == ERR_FULL)
         r.status.readings_days = 0;

@@ -45,8 +45,8 @@ struct fetching {
     struct list         frames; /* that have come */
     uint32_t            job_count;
     struct mono         ask_at;
-    enum exchange_state state;               /* after the last look at the hole */
-    uint64_t            hole_size, link_ups; /* likewise */
+    enum exchange_state state;                               /* after the last look at the hole */
+    uint64_t            hole_size, link_ups, missed_streams; /* likewise */
 };
 
 enum history_phase { HISTORY_AWAITS_LOG, HISTORY_FETCHING, HISTORY_COMPLETE };

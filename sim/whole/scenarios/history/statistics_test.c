@@ -481,6 +481,50 @@ SCENARIO(a_question_that_is_lost_with_its_link_is_repeated_on_the_next)
     }
 }
 
+SCENARIO(a_broker_that_awaits_an_offer_does_not_say_ok)
+{
+    start_with_short_log(2);
+    net_isolate(1u << B);
+    net_reset(A, B);
+    post(A, "t", "1", 0);
+    stop_broker(A);
+    expect_number(fs_remove(os_machine(A)->fs, "/data/broker.db"), 0);
+    net_heal_all();
+    net_delay(A, B, 700);
+    start_broker(A);
+    expect_within(PATIENCE_MS, strstr(body_of(get(B, "/cluster")), "\"linked\":true"));
+    expect_text(state_of(B, "hole_hours"), "0");
+    expect_within(PATIENCE_MS, is_text(state_of(B, "state"), "ok"));
+    expect_number(sum_at(B), 1);
+}
+
+SCENARIO(the_state_stays_ok_under_traffic_and_when_a_member_stops)
+{
+    start_with_statistics(3, "");
+    expect_within(PATIENCE_MS, is_text(state_of(B, "state"), "ok"));
+    for (uint32_t i = 0; i < 60; i++) {
+        if (i == 20)
+            stop_broker(C);
+        post(A, "t", "1", 0);
+        expect_text(state_of(B, "state"), "ok");
+    }
+}
+
+/* The link is silent when B asks for the imported rows, and a new one replaces it. */
+SCENARIO(a_lost_question_for_rows_is_repeated_on_the_next_link)
+{
+    start_with_statistics(2, "");
+    expect_within(PATIENCE_MS, is_text(state_of(B, "state"), "ok"));
+    expect_http(200, A, "POST /series", page);
+    expect_within(PATIENCE_MS, !is_text(state_of(B, "hole_hours"), "0"));
+    net_isolate(1u << B);
+    world_run_for(2500);
+    expect_number(sum_at(B), 0);
+    net_reset(A, B);
+    net_heal_all();
+    expect_within(8000, sum_at(B) == 5);
+}
+
 static void
 fetch_with_wrong_clock(uint32_t broker, int64_t error_ms)
 {
