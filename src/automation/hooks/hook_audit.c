@@ -36,16 +36,22 @@ enum {
     SAVED_NOTES_MAX = 2000,
 };
 
+/* An owed state. */
+struct debt {
+    uint64_t    lamport; /* 0: nothing is owed */
+    struct mark mark;    /* zero from a restart until a scan has found the state */
+    struct mono save_at;
+    struct mono seen_at; /* in a batch or a scan */
+};
+
 struct note {
     struct list       link;  /* in `notes` */
     struct hook_state state; /* its Lamport time is 0 if this broker has posted nothing */
     struct mono       accepted_at;
     /* Right after a cut, the group may hand out a state that the other side has posted already.  An
      * endpoint that drops repeats by their ids then still has the previous one. */
-    bool may_be_dropped;
-    /* The Lamport time of an owed state, or 0, and when a round has last seen that state wait. */
-    uint64_t    owed;
-    struct mono owed_at;
+    bool        may_be_dropped;
+    struct debt debt;
     /* While the note needs a correction: the present state, and the place in `wrong`. */
     struct page *present;
     struct list  wrong_link;
@@ -207,18 +213,42 @@ dates_from_cut(const struct hook_audit *a, const struct note *n)
 static struct note *
 set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
 {
-    struct note *n = map_get(&a->by_topic, state.topic);
+    struct note *n    = map_get(&a->by_topic, state.topic);
+    struct debt  debt = n && n->debt.lamport > state.lamport ? n->debt : (struct debt){0};
     if (n || a->by_topic.count == NOTES_MAX)
         drop_note(a, n ? n : NOTE_OF(a->notes.next));
     n  = mem_new(sizeof *n);
-    *n = (struct note){
-        .state = state, .accepted_at = server_now(a->server), .may_be_dropped = may_be_dropped};
+    *n = (struct note){.state          = state,
+                       .accepted_at    = server_now(a->server),
+                       .may_be_dropped = may_be_dropped,
+                       .debt           = debt};
     list_init(&n->wrong_link);
     list_push_back(&a->notes, &n->link);
     map_add(&a->by_topic, state.topic, n);
     if (a->timer.slot == 0)
         server_timer(a->server, &a->timer, mono_after(n->accepted_at, ROUND_MS));
     return n;
+}
+
+static struct note *
+obtain_note(struct hook_audit *a, uint64_t topic)
+{
+    struct note *n = map_get(&a->by_topic, topic);
+    return n ? n : set_note(a, (struct hook_state){.topic = topic}, false);
+}
+
+/* Does nothing if this broker has posted the state, or has posted or owes a newer one. */
+static void
+owe_state(struct hook_audit *a, struct hook_state state, struct mark mark, struct mono save_at)
+{
+    struct note *n = obtain_note(a, state.topic);
+    if (state.lamport <= n->state.lamport || state.lamport < n->debt.lamport)
+        return;
+    if (state.lamport == n->debt.lamport)
+        save_at = n->debt.save_at;
+    else
+        cancel_correction(n);
+    n->debt = (struct debt){state.lamport, mark, save_at, server_now(a->server)};
 }
 
 void
@@ -247,7 +277,7 @@ static void
 give_up_state(struct hook_audit *a, struct hook_state state)
 {
     struct note *n = map_get(&a->by_topic, state.topic);
-    if (n && n->state.lamport <= state.lamport)
+    if (n && n->state.lamport <= state.lamport && n->debt.lamport <= state.lamport)
         drop_note(a, n);
 }
 
@@ -259,8 +289,8 @@ hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job)
 }
 
 /* A line of the record has the topic's hash, a sign, and the Lamport time.  The sign is '+' for
- * "on", '-' for "off", and '?' if the endpoint may have either.  Notes cost no write as
- * long as the cluster is healthy and they are right. */
+ * "on", '-' for "off", '?' if the endpoint may have either, and '!' for a debt.  Notes cost no
+ * write as long as the cluster is healthy and they are right. */
 static void
 save_notes(struct hook_audit *a)
 {
@@ -271,6 +301,12 @@ save_notes(struct hook_audit *a)
     for (struct list *node = a->notes.prev; node != &a->notes && count < SAVED_NOTES_MAX;
          node              = node->prev) {
         const struct note *n = NOTE_OF(node);
+        if (n->debt.lamport != 0 && (mono_reached(server_now(a->server), n->debt.save_at) ||
+                                     server_stop_phase(a->server) != STOP_NONE)) {
+            buf_sayf(&body, "%016llx!%llu\n", (unsigned long long)n->state.topic,
+                     (unsigned long long)n->debt.lamport);
+            count++;
+        }
         if (!n->present && !n->may_be_dropped && !dates_from_cut(a, n))
             continue;
         buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)n->state.topic,
@@ -293,6 +329,10 @@ load_notes(struct hook_audit *a)
         if (line.n <= DIGITS_HEX64 || !digits_read_hex64(line.p, &state.topic) ||
             !str_to_u64(str_cut(line, DIGITS_HEX64 + 1, line.n), &state.lamport))
             continue;
+        if (line.p[DIGITS_HEX64] == '!') {
+            owe_state(a, state, (struct mark){0}, server_now(a->server));
+            continue;
+        }
         state.is_on    = line.p[DIGITS_HEX64] == '+';
         a->apart_until = server_now(a->server);
         set_note(a, state, line.p[DIGITS_HEX64] == '?');
@@ -357,7 +397,7 @@ send_correction(struct hook_audit *a, struct note *n)
     struct entry               e     = *n->present->entry;
     struct hook_state          state = hook_state_of(&e);
     struct hook_post           post  = {0};
-    bool     is_first = n->owed != 0 && !dates_from_cut(a, n); /* so the usual id will do */
+    bool     is_first = n->debt.lamport != 0 && !dates_from_cut(a, n); /* the usual id will do */
     uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
     if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
         hook_post_make_extra(&post, o, &e, is_first ? 0 : tag)) {
@@ -415,10 +455,10 @@ hook_audit_is_failing(const struct hook_audit *a)
 /* ---- rounds ---- */
 
 static bool
-is_finished(const struct hook_audit *a, const struct entry *e)
+is_finished(const struct hook_audit *a, struct mark mark)
 {
     const struct group *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
-    return g && group_is_done(g, e->mark);
+    return g && group_is_done(g, mark);
 }
 
 static bool
@@ -430,32 +470,46 @@ posts_topic(const struct hook_options *o, struct str topic)
     return false;
 }
 
-/* Notes whether the hook owes the endpoint this state.  Returns the topic's note, or NULL. */
-static struct note *
-update_debt(struct hook_audit *a, const struct entry *present)
+/* Records a debt if the message is a state that the hook still has to post. */
+static void
+owe_if_open(struct hook_audit *a, const struct entry *e)
 {
-    uint64_t     topic    = hook_state_of(present).topic;
-    struct note *n        = map_get(&a->by_topic, topic);
-    bool         was_owed = n && n->owed == present->lamport;
-    bool         is_owed  = was_owed;
-    if (!server_has_removed(a->server, present->mark))
-        is_owed = (was_owed || a->is_stalled) && topic != 0 && !is_finished(a, present) &&
-                  posts_topic(*a->owner.options, present->topic) &&
-                  (!n || n->state.lamport < present->lamport);
-    if (is_owed && !n)
-        n = set_note(a, (struct hook_state){.topic = topic}, false);
-    if (is_owed)
-        n->owed_at = server_now(a->server);
-    if (n)
-        n->owed = is_owed ? present->lamport : 0;
-    return n;
+    const struct group     *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
+    const struct hook_state state = hook_state_of(e);
+    const struct note      *n     = map_get(&a->by_topic, state.topic);
+    struct wall             since = {0};
+    if (g)
+        group_start(g, &since);
+    bool is_open = !server_has_removed(a->server, e->mark) && !is_finished(a, e->mark) &&
+                   e->wall.ms >= since.ms;
+    if (state.topic != 0 && posts_topic(*a->owner.options, e->topic) &&
+        (is_open || (n && n->debt.lamport == state.lamport)))
+        owe_state(a, state, e->mark, mono_after(server_now(a->server), DOUBT_MS));
+}
+
+/* Ends the debts that the group has paid.  A healthy broker in standby thus needs no scan. */
+static void
+settle_debts(struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        struct note *n = NOTE_OF(node);
+        if (n->debt.mark.seq == 0 || server_has_removed(a->server, n->debt.mark) ||
+            !is_finished(a, n->debt.mark))
+            continue;
+        n->debt = (struct debt){0};
+        if (n->state.lamport == 0 && !n->may_be_dropped && !n->present)
+            drop_note(a, n);
+    }
 }
 
 static bool
 needs_correction(const struct hook_audit *a, const struct note *n, const struct entry *present)
 {
-    if (n->owed != 0)
-        return server_has_removed(a->server, present->mark);
+    if (n->debt.lamport >= present->lamport)
+        return n->debt.lamport == present->lamport &&
+               server_has_removed(a->server, present->mark) &&
+               posts_topic(*a->owner.options, present->topic);
     if (!n->may_be_dropped &&
         (n->state.lamport == 0 || alarm_state_is_on(present->body) == n->state.is_on))
         return false;
@@ -464,7 +518,7 @@ needs_correction(const struct hook_audit *a, const struct note *n, const struct 
     /* If the present state is younger than our request, so is its own request. */
     if (mono_reached(a->healed_at, n->accepted_at) && !precedes_healing(a, present->mark))
         return false;
-    return is_finished(a, present);
+    return is_finished(a, present->mark);
 }
 
 /* Returns true if a note has taken the page over.  A note that is younger than the scan may also be
@@ -472,7 +526,10 @@ needs_correction(const struct hook_audit *a, const struct note *n, const struct 
 static bool
 compare_with_note(struct hook_audit *a, struct page *page)
 {
-    struct note *n = update_debt(a, page->entry);
+    owe_if_open(a, page->entry);
+    struct note *n = map_get(&a->by_topic, hook_state_of(page->entry).topic);
+    if (n && n->debt.lamport < page->entry->lamport)
+        n->debt = (struct debt){0};
     if (!n || mono_reached(n->accepted_at, a->scan->began))
         return false;
     if (!needs_correction(a, n, page->entry)) {
@@ -502,7 +559,11 @@ void
 hook_audit_on_batch(struct hook_audit *a, const struct batch *batch)
 {
     for (uint32_t i = 0; i < batch->count; i++) {
-        if (!influx_topic_has_prefix(batch->msg[i].topic) ||
+        if (str_starts(batch->msg[i].topic, STR(ALARM_TOPICS)) && server_broker(a->server)) {
+            const struct entry state = batch_entry(batch, i, STR(""));
+            owe_if_open(a, &state);
+        }
+        if (!influx_topic_has_prefix(batch->msg[i].topic) || !server_has_others(a->server) ||
             !posts_topic(*a->owner.options, batch->msg[i].topic))
             continue;
         struct entry e = batch_entry(batch, i, STR(""));
@@ -522,9 +583,8 @@ take_waiting_states(struct hook_audit *a)
         uint64_t            topic = hook_state_of(e).topic;
         if (topic == 0 || e->lamport <= taken || !posts_topic(*a->owner.options, e->topic))
             continue;
-        struct note *n = map_get(&a->by_topic, topic);
-        n              = n ? n : set_note(a, (struct hook_state){.topic = topic}, false);
-        n->owed        = 0;
+        struct note *n = obtain_note(a, topic);
+        n->debt        = (struct debt){0};
         plan_correction(a, n, copy_to_page(e));
         a->waiting_stamp = e->lamport > a->waiting_stamp ? e->lamport : a->waiting_stamp;
     }
@@ -534,8 +594,7 @@ take_waiting_states(struct hook_audit *a)
 static bool
 is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono now)
 {
-    if (n->present || mono_reached(n->accepted_at, now) ||
-        (n->owed != 0 && !mono_reached(now, mono_after(n->owed_at, DOUBT_MS))))
+    if (n->present || mono_reached(n->accepted_at, now) || n->debt.lamport != 0)
         return false;
     return !server_has_others(a->server) || (mono_since(now, n->accepted_at) >= DOUBT_MS &&
                                              mono_since(now, a->changed_at) >= DOUBT_MS);
@@ -547,6 +606,9 @@ end_round(struct hook_audit *a)
     a->has_outdated_corrections &= mono_reached(a->changed_at, a->scan->began);
     LIST_EACH(node, &a->notes)
     {
+        struct debt *debt = &NOTE_OF(node)->debt;
+        if (mono_reached(a->scan->began, mono_after(debt->seen_at, DOUBT_MS)))
+            *debt = (struct debt){0}; /* the state has been deleted */
         if (a->absence == ABSENCE_NONE && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
             drop_note(a, NOTE_OF(node));
     }
@@ -611,6 +673,7 @@ begin_round(void *ctx)
                            groups_find_by_id(server_groups(a->server), a->owner.worker->group));
     if (!list_is_empty(&a->points.owed) || !list_is_empty(&a->points.due))
         server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
+    settle_debts(a);
     save_notes(a);
     if (list_is_empty(&a->notes) && !a->is_stalled && a->diskless_since.ms == MONO_NEVER.ms)
         return;
@@ -635,6 +698,7 @@ void
 hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
 {
     if (server_stop_phase(a->server) != STOP_NONE) {
+        settle_debts(a);
         save_notes(a);
         return;
     }

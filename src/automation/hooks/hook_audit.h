@@ -13,9 +13,10 @@
  * again as a *correction*, even if it does not run the hook any more.  At worst, the endpoint hears
  * the truth twice.
  *
- * A state is *owed* if it waits while requests fail.  If the outage outlasts the log, the group
- * loses the message.  But the store keeps the newest state of each topic, so that becomes a
- * correction, too.
+ * A broker *owes* each state that it stores, whether or not it runs the hook.  The debt ends when
+ * the group finishes the state while the log still has it.  If retention comes first, during an
+ * outage, a takeover or a stop, the group skips the message.  But the store keeps the newest state
+ * of each topic, so each broker that owes the state posts it as a correction.
  *
  * On a full disk, the group stands still, and new states wait in memory (core/unstored.h).  If no
  * other broker takes the hook over, these states become corrections, too.  The group posts them
@@ -24,7 +25,7 @@
  * Written points get corrections, too; hook_points.h finds them.
  *
  * A note is dropped when all brokers have been in reach for a while after its request.  The notes
- * from the time of a cut are also kept in a record, so that they survive a restart. */
+ * from the time of a cut, and debts that last, are also kept in a record to survive a restart. */
 #ifndef SERVER_HOOKS_HOOK_AUDIT_H
 #define SERVER_HOOKS_HOOK_AUDIT_H
 
@@ -54,7 +55,7 @@ void hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job);
 void hook_audit_on_unanswered(struct hook_audit *a, const struct hook_job *job);
 /* The hook has given this message up, so it must not come back as a correction. */
 void hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job);
-/* Looks for written points in a batch that has reached the disk. */
+/* Looks for states and written points in a batch that has reached the disk. */
 void hook_audit_on_batch(struct hook_audit *a, const struct batch *batch);
 /* Says whether this broker runs the hook without a working disk.  Call it before each turn. */
 void hook_audit_set_diskless(struct hook_audit *a, bool is_diskless);

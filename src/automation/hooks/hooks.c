@@ -251,7 +251,7 @@ void
 hooks_on_batch(struct server *s, struct batch *batch, uint64_t lsn)
 {
     (void)lsn;
-    if (!s->hooks || !server_has_others(s))
+    if (!s->hooks)
         return;
     LIST_EACH(node, &s->hooks->all)
     {

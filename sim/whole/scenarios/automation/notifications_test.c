@@ -128,6 +128,78 @@ SCENARIO(the_present_state_follows_an_outage_that_outlasts_the_log)
     expect_heard("on");
 }
 
+/* A waits for its peer at the start, so retention runs before the hook does. */
+static void
+outlast_log_while_off(bool crashes)
+{
+    start_with_phone(2, "");
+    machine_cut_power(B);
+    shut_out = 1 << A;
+    measure(A, "1");
+    world_run_for(crashes ? TAKEOVER_MS : 3000);
+    if (crashes)
+        machine_kill(A);
+    else
+        stop_broker(A);
+    machine_set_option(A, "retention", "1s");
+    start_broker(A);
+    expect_heard("");
+    shut_out = 0;
+    expect_heard("on");
+}
+
+SCENARIO(the_present_state_follows_a_stop_that_outlasts_the_log)
+{
+    outlast_log_while_off(false);
+}
+
+SCENARIO(the_present_state_follows_a_crash_that_outlasts_the_log)
+{
+    outlast_log_while_off(true);
+}
+
+SCENARIO(posted_states_leave_the_log_without_a_repeat_or_a_record)
+{
+    start_with_phone(2, "");
+    shorten_log(A);
+    shorten_log(B);
+    measure(A, "10");
+    measure(B, "1");
+    expect_heard("on off on");
+    expect_text(query(A, "SELECT key FROM records WHERE key LIKE 'section/posted/%%'"), "");
+}
+
+/* One side has no runner yet when the reloads make retention run. */
+static void
+raise_state_behind_a_cut(const char *retention)
+{
+    start_with_phone(2, "");
+    for (uint32_t broker = A; broker <= B; broker++)
+        machine_set_option(broker, "retention", retention);
+    machine_reload(A);
+    machine_reload(B);
+    world_run_for(1000);
+    net_isolate(1 << B);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        struct actor *writer = connects(broker, "client=writer%u clean", broker);
+        publishes(writer, "topic=$alarms/x/%u payload={\"state\":\"on\"} qos=1 retain", broker);
+    }
+    world_run_for(3000);
+    machine_reload(A);
+    machine_reload(B);
+    expect_heard("on on");
+}
+
+SCENARIO(the_present_state_follows_a_takeover_that_outlasts_the_log)
+{
+    raise_state_behind_a_cut("1s");
+}
+
+SCENARIO(the_present_state_follows_a_takeover_within_the_log)
+{
+    raise_state_behind_a_cut("1h");
+}
+
 /* ---- the only broker has a full disk ---- */
 
 static void
