@@ -1,4 +1,5 @@
 #include "core/broker_part.h"
+#include "core/broker_retirement.h"
 
 #include "base/blob.h"
 #include "base/check.h"
@@ -405,6 +406,13 @@ on_live(struct broker *b, uint32_t i, const struct frame *f)
         link_refuse(b, i, REFUSE_PROTOCOL);
 }
 
+void
+broker_set_retire_ms(struct broker *b, uint64_t ms)
+{
+    CHECK(ms >= b->retire_ms);
+    b->journal.retire_ms = ms;
+}
+
 static void
 on_retired(struct broker *b, uint32_t i, const struct frame *f)
 {
@@ -414,7 +422,7 @@ on_retired(struct broker *b, uint32_t i, const struct frame *f)
         if (f->retired.at[k].id == b->own.stream &&
             f->retired.at[k].head <= vector_seq(&b->journal.visible, b->own.stream))
             b->unheard_stream = b->own.stream;
-    bool is_early = b->retire_ms == 0 || f->retired.quiet_ms < b->retire_ms;
+    bool is_early = b->retire_ms == 0 || f->retired.quiet_ms < b->journal.retire_ms;
     for (uint32_t k = 0; k < f->retired.count && is_early; k++)
         if (f->retired.at[k].stamp > b->lag.retired_stamp)
             b->lag.retired_stamp = f->retired.at[k].stamp;

@@ -525,6 +525,8 @@ recall_note(void *ctx, struct str key, struct str body)
     struct server *s = ctx;
     if (key.n > 0 && key.p[0] == KEY_STATE_PREFIX)
         keys_restore(s->keys, key, body, wall_now());
+    else if (str_eq(key, STR(QUIET_TIME_KEY)))
+        quiet_time_restore(s, body);
     else
         mqtt_server_restore_state(s->mqtt, key, body);
 }

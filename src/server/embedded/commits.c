@@ -127,7 +127,7 @@ embedded_save_state(struct server *s, struct local_state_list *list)
     server_persist(s, &(struct commit){.kind = COMMIT_NOTES, .notes = list});
 }
 
-/* Reports the result to core. Local state goes to the MQTT server instead, since core does not know
+/* Reports the result to core. Local state goes to its writer instead, since core does not know
  * about it. */
 static void
 report_commit(struct server *s, const struct commit_job *j)
@@ -136,7 +136,9 @@ report_commit(struct server *s, const struct commit_job *j)
         .kind      = FACT_PERSISTED,
         .persisted = {j->commit.id, j->result.err, j->result.lsn_first, j->result.is_supplied},
     };
-    if (j->commit.kind == COMMIT_NOTES)
+    if (j->commit.kind == COMMIT_NOTES && j->commit.id == QUIET_TIME_COMMIT)
+        quiet_time_on_saved(s, j->result.err);
+    else if (j->commit.kind == COMMIT_NOTES)
         mqtt_server_on_saved(s->mqtt, j->result.err);
     else
         server_step(s, &fact);

@@ -31,11 +31,11 @@ embedded_new(struct server *s)
     struct embedded *e = mem_new(sizeof *e);
     e->disk.has_room   = true;
     e->lock_fd         = -1;
-    e->retire_ms       = server_retire_ms(s->config);
-    e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
-    e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
-    e->erasing.timer   = (struct loop_timer){.fire = server_on_erase, .ctx = s};
-    e->hook            = (struct lifecycle_hook){.ctx = s, .is_idle = has_probed_disk};
+    e->retire_ms = e->quiet_time.own_ms = server_retire_ms(s->config);
+    e->tend                             = (struct loop_timer){.fire = server_on_tend, .ctx = s};
+    e->retain                           = (struct loop_timer){.fire = server_on_retain, .ctx = s};
+    e->erasing.timer                    = (struct loop_timer){.fire = server_on_erase, .ctx = s};
+    e->hook = (struct lifecycle_hook){.ctx = s, .is_idle = has_probed_disk};
     server_add_hook(s, &e->hook);
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);

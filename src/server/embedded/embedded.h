@@ -15,6 +15,7 @@
 #include "server/embedded/deleting.h"
 #include "server/embedded/disk_watch.h"
 #include "server/embedded/lost_records.h"
+#include "server/embedded/quiet_time.h"
 #include "server/server_private.h"
 #include "store/store_erase.h"
 
@@ -130,10 +131,10 @@ struct embedded {
     bool              retain_is_urgent; /* retention has a backlog, or its limits are new */
     struct wall       retain_ran_at;    /* when the last step ended */
     /* The next group of commits is to include a step.  Only the store's thread uses this member. */
-    bool             retains;
-    uint64_t         retire_ms;                              /* from server_retire_ms() */
-    _Atomic uint64_t retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
-    _Atomic uint64_t topic_ms, session_end_ms;               /* likewise: see struct retention */
+    bool              retains;
+    struct quiet_time quiet_time;
+    _Atomic uint64_t  retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
+    _Atomic uint64_t  retire_ms, topic_ms, session_end_ms;    /* likewise: see struct retention */
 };
 
 /* Returns the state of an engine that has not been opened yet.  s->config must be set.  The caller
@@ -193,7 +194,7 @@ void server_start_workers(struct server *s);
 /* Queues a commit for the store's thread.  It copies the struct, and takes over the references in
  * it.  For a COMMIT_BATCH, `notes` must be NULL, because the function puts the batch's idempotency
  * keys there.  When the commit has succeeded or failed, core gets FACT_PERSISTED, unless the server
- * has closed.  The result of a COMMIT_NOTES goes to mqtt_server_on_saved() instead. */
+ * has closed.  The result of a COMMIT_NOTES goes to its writer instead. */
 void server_persist(struct server *s, const struct commit *commit);
 /* Starts a commit if the filter matches a deferred message; an empty filter matches all.  A job
  * that is queued for the store's thread afterwards sees that commit.  Returns as FACT_COMMIT does.
@@ -224,7 +225,7 @@ void server_on_retain(void *ctx);
  * option `retention`, but at least a week.  Retention must also have removed all of its messages.
  * Returns 0, which means never, if retention limits neither age nor size.  The server keeps the
  * value from its start, because core and the store must agree on it: otherwise the store could
- * retire a stream to which core still appends. */
+ * retire a stream to which core still appends.  Other members may lengthen it (quiet_time.h). */
 uint64_t server_retire_ms(const struct config *c);
 /* Copies options for the store's thread.  The limits of retention apply from the next step of
  * retention, whose timer is set to fire at once if that thread runs.  The rules for topics apply at

@@ -116,8 +116,10 @@ report_retention(struct server *s, struct retained *retained)
     bool more = retained && retained->more;
     s->embedded->retain_is_urgent |= more;
     s->embedded->retain_ran_at = s->wall;
-    if (retained && s->life != LIFE_CLOSED)
+    if (retained && s->life != LIFE_CLOSED) {
+        quiet_time_apply(s);
         server_step(s, &(struct fact){.kind = FACT_RETAINED, .retained = retained});
+    }
     retained_drop(retained);
     return more;
 }

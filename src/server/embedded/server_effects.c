@@ -164,6 +164,8 @@ route_frame(struct server *s, const struct addr *from, struct str text)
         mqtt_server_on_will_frame(s->mqtt, from, text);
     else if (str_starts(text, STR(DELETING_FRAME)))
         deleting_on_frame(s, from, text);
+    else if (str_starts(text, STR(QUIET_TIME_FRAME)))
+        quiet_time_on_frame(s, from, text);
     else if (str_starts(text, STR(ANNOUNCEMENT_FRAME)))
         announcements_on_frame(s, text);
     else if (str_starts(text, STR(INQUIRY_FRAME)))

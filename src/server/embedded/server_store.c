@@ -380,6 +380,7 @@ server_on_tend(void *ctx)
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);
+    quiet_time_tick(s);
     LAYERS_EACH (l, s, tick)
         l->tick(s);
     if (s->counters.reads != s->embedded->reads_tended) {

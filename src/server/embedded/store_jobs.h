@@ -202,8 +202,8 @@ void commit_group_add(struct server *s, struct commit_group *g, struct commit_jo
  * group. Fills in each job for on_commit_done(), with its success or failure in `result`, and
  * empties the group. Does nothing if the group is empty. Call it on the store's thread. */
 void commit_group_flush(struct server *s, struct commit_group *g);
-/* Reports the result to core in FACT_PERSISTED, or for a COMMIT_NOTES (local state) to the MQTT
- * server. After a success, it applies the commit's users and idempotency keys before that report,
+/* Reports the result to core in FACT_PERSISTED, or for a COMMIT_NOTES (local state) to its
+ * writer. After a success, it applies the commit's users and idempotency keys before that report,
  * and handles the messages in `j->records` after it. Once the server has closed, core is not told,
  * and those messages are skipped. It also passes `j->disk` to server_looked() if `is_first` is set,
  * and calls on_retain_carried() if `has_retention_step` is set. It releases everything that the job

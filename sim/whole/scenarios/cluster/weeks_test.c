@@ -150,4 +150,94 @@ SCENARIO(a_peer_with_a_shorter_retention_is_not_behind)
     expect_text(stored(A, "t"), "1");
 }
 
+/* Only A has published, and keeps its messages for longer than B.  Returns the cursor after the
+ * message. */
+static const char *
+start_unequal(const char *retention)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "retention", retention);
+    machine_set_option(B, "retention", "2d");
+    start_cluster(2);
+    world_run_for(3000);
+    return member_of(expect_http(201, A, "POST /topics/t?acks=2", "old"), "cursor");
+}
+
+static void
+pass_days(uint64_t days)
+{
+    world_run_for(3000);
+    world_leap(days * DAY_MS);
+    world_run_for(70000);
+}
+
+/* Publishes first, so that the answer is never empty. */
+static struct request *
+read_from(uint32_t broker, const char *cursor)
+{
+    expect_http(201, broker, "POST /topics/t", "new");
+    return expect_http(200, broker, text_of("GET /topics/t?from=%s&wait=0", cursor), "");
+}
+
+/* B would drop the stream from the cursor, and A would send all its messages again. */
+static void
+move_to_longer_retention(const char *retention)
+{
+    const char *cursor = start_unequal(retention);
+    net_isolate(1 << B);
+    machine_kill(B);
+    start_broker(B);
+    pass_days(8);
+    cursor = member_of(read_from(B, cursor), "cursor");
+    net_heal_all();
+    await_cluster();
+    expect_that(!strstr(body_of(read_from(A, cursor)), "\"old\""));
+    expect_that(strstr(body_of(read_from(A, "earliest")), "\"old\""));
+}
+
+SCENARIO(a_reader_moves_to_a_longer_retention_without_repeats)
+{
+    move_to_longer_retention("30d");
+}
+
+SCENARIO(a_reader_moves_to_an_unlimited_retention_without_repeats)
+{
+    move_to_longer_retention("0");
+}
+
+/* The cursors would stay long for ever. */
+SCENARIO(streams_retire_again_when_no_member_keeps_them)
+{
+    const char *cursor = start_unequal("0");
+    pass_days(8);
+    cursor = member_of(read_from(B, cursor), "cursor");
+    stop_broker(A);
+    machine_set_option(A, "retention", "2d");
+    start_broker(A);
+    pass_days(1);
+    expect_that(strlen(member_of(read_from(B, cursor), "cursor")) < strlen(cursor));
+}
+
+/* B has retired the stream after a week.  If it then claimed the month of C, C would not fetch the
+ * message from A. */
+SCENARIO(an_early_retirement_does_not_end_a_stream_that_others_keep)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(3);
+    stop_broker(C);
+    expect_http(201, A, "POST /topics/t?acks=2", "1");
+    expect_http(201, A, "POST /topics/t?acks=2", "2");
+    stop_broker(A);
+    pass_days(8);
+    machine_set_option(A, "retention", "30d");
+    machine_set_option(C, "retention", "30d");
+    start_broker(C);
+    world_run_for(5000);
+    net_reset(B, C);
+    world_run_for(5000);
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(stored(C, "t"), "1 2"));
+}
+
 SCENARIOS_MAIN
