@@ -320,9 +320,10 @@ probed(struct broker *b, enum err err)
 }
 
 static void
-batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn)
+batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn,
+                const struct msg_set *outranked)
 {
-    log_on_stored(b, p, lsn);
+    log_on_stored(b, p, lsn, outranked);
     live_release(b);
     if (!p->own || p->is_visible)
         return;
@@ -354,7 +355,7 @@ on_persisted(struct broker *b, const struct fact *f)
     switch (p.commit.kind) {
     case COMMIT_BATCH:
         if (err == ERR_OK)
-            batch_persisted(b, &p, f->persisted.lsn_first);
+            batch_persisted(b, &p, f->persisted.lsn_first, f->persisted.outranked);
         else if (p.is_visible)
             commits_set_aside(&b->commits, &p);
         else if (p.own)

@@ -146,10 +146,11 @@ struct fact {
             bool        are_all_found; /* each broker that the options name has an address now */
         } seed;
         struct {
-            uint64_t id;
-            enum err err;         /* OK; FULL or IO: failed, nothing of it is stored */
-            uint64_t lsn_first;   /* of a batch's messages */
-            bool     is_supplied; /* a LATEST has brought a new retained message */
+            uint64_t              id;
+            enum err              err;         /* OK; FULL or IO: failed, nothing of it is stored */
+            uint64_t              lsn_first;   /* of a batch's messages */
+            bool                  is_supplied; /* a LATEST has brought a new retained message */
+            const struct msg_set *outranked;   /* of a batch; borrowed, and NULL if none is */
         } persisted;
         struct {
             uint64_t     reader; /* from EFFECT_READ */

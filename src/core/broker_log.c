@@ -17,6 +17,7 @@
 #include "core/broker_part.h"
 
 #include "base/blob.h"
+#include "core/log/rivals.h"
 
 /* With more deferred messages than this, a commit is cheaper than a search for each new reader. */
 enum { SEARCHED_MESSAGES_MAX = 4096 };
@@ -123,8 +124,14 @@ show_batch(struct broker *b, const struct pending *p)
 void
 log_show_deferred(struct broker *b)
 {
-    struct pending p;
-    while (b->disk_works && commits_show_next(&b->commits, &p)) {
+    for (struct pending *next; b->disk_works && (next = commits_next_to_show(&b->commits));) {
+        if (next->batch->lamport_first <= b->journal.stamp &&
+            rivals_may_exist(&b->journal.tail, next->batch)) {
+            next->is_deferred = false;
+            commits_flush(&b->commits, &b->out);
+            return;
+        }
+        const struct pending p = commits_show(&b->commits, next);
         sessions_wake_early(&b->sessions, &b->journal, p.batch, show_batch(b, &p));
         live_release(b);
         gossip_persisted(&b->gossip, &p, false, b->now);
@@ -134,10 +141,13 @@ log_show_deferred(struct broker *b)
 }
 
 void
-log_on_stored(struct broker *b, const struct pending *p, uint64_t lsn)
+log_on_stored(struct broker *b, const struct pending *p, uint64_t lsn,
+              const struct msg_set *outranked)
 {
     if (!p->is_visible) {
         show_batch(b, p);
+        if (outranked)
+            tail_set_outranked(&b->journal.tail, outranked);
         journal_find(&b->journal, p->batch->stream)->urgent = batch_last(p->batch);
         journal_stored(&b->journal, p->batch, lsn);
         sessions_wake(&b->sessions, &b->journal, p->whole ? p->whole : p->batch, lsn);

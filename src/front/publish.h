@@ -76,6 +76,8 @@ struct publish_args {
      * message only once if the same user sends it again with the same key.  The embedded engine
      * remembers a key for up to a day (server/keys.h), and `jetstream` for up to 2 minutes. */
     struct str key;
+    /* The key names the message for its readers, too (key_hash.h), so each engine stores it. */
+    bool shows_key;
     /* A message with another topic or body is stored even if its key is in use. */
     bool may_reuse_key;
     /* The key comes from a bridge, and covers the topic and the body (mqtt/trail.h).  A message may

@@ -111,6 +111,7 @@ publish_options_submit(struct conn *c, const struct publish_options *o, struct p
                        struct wall due, uint64_t ref)
 {
     args->key         = o->key;
+    args->shows_key   = true;
     args->is_deferred = o->is_deferred && due.ms == 0;
     return due.ms != 0 ? server_publish_later(c, args, due, ref) : server_publish(c, args, ref);
 }

@@ -1,11 +1,14 @@
 #include "front/render.h"
 
+#include "base/big_endian.h"
 #include "base/check.h"
 #include "base/digits.h"
 #include "codec/base64.h"
 #include "codec/json_write.h"
 #include "core/types/types_retained.h"
 #include "core/types/types_text.h"
+#include "front/key_hash.h"
+#include "front/sender.h"
 
 /* Every LIMIT is far below what these buffers take: a refusal is our own bug. */
 #define SURE(call) CHECK((call) == ERR_OK)
@@ -124,30 +127,60 @@ render_next_header(struct str *rest, struct str *name, struct str *value)
     return false;
 }
 
-/* The first header of this name as a member. */
-static void
-member_of(struct buf *out, struct str headers, struct str header, const char *member)
+/* The first values of the headers that readers see.  A missing one has a NULL pointer. */
+struct shown_headers {
+    struct str type, encoding, key, sender;
+    bool       has_meta;
+};
+
+static struct shown_headers
+find_shown_headers(struct str headers)
 {
-    struct str name, value;
-    while (render_next_header(&headers, &name, &value)) {
-        if (!str_eq(name, header))
-            continue;
-        render(out, str_of(member));
-        render_text(out, value);
-        return;
+    struct shown_headers shown = {0};
+    for (struct str name, value; render_next_header(&headers, &name, &value);) {
+        struct str *first = str_eq(name, STR("content-type"))       ? &shown.type
+                            : str_eq(name, STR("content-encoding")) ? &shown.encoding
+                            : str_eq(name, STR("once"))             ? &shown.key
+                            : str_eq(name, STR(SENDER_NAME))        ? &shown.sender
+                                                                    : NULL;
+        if (first && !first->p)
+            *first = value;
+        shown.has_meta |= str_starts(name, STR("meta-"));
     }
+    return shown;
+}
+
+/* Appends the keys that JSON sockets get as well. */
+static void
+add_common_keys(struct buf *out, const struct entry *e, const struct shown_headers *shown)
+{
+    if (headers_have_retain(e->headers))
+        render(out, STR(",\"retain\":true"));
+    if (e->is_outranked)
+        render(out, STR(",\"outranked\":true"));
+    if (shown->sender.p)
+        render_string(out, "sender", sender_find(e->headers));
+    if (!shown->key.p)
+        return;
+    const struct hash128 hash = key_hash_of(shown->key, e->topic);
+    char                 text[2 * DIGITS_HEX64];
+    digits_hex64(text, be_get(hash.b, 8));
+    digits_hex64(text + DIGITS_HEX64, be_get(hash.b + 8, 8));
+    render(out, STR(",\"key_hash\":"));
+    quoted(out, (struct str){(const uint8_t *)text, sizeof text});
 }
 
 static void
-type_and_meta(struct buf *out, struct str headers)
+add_headers(struct buf *out, const struct entry *e)
 {
-    struct str rest = headers, name, value;
-    bool       meta = false;
-    if (headers.n == 0)
-        return;
-    member_of(out, headers, STR("content-type"), ",\"type\":");
-    member_of(out, headers, STR("content-encoding"), ",\"encoding\":");
-    while (render_next_header(&rest, &name, &value)) {
+    const struct shown_headers shown = find_shown_headers(e->headers);
+    struct str                 rest  = e->headers, name, value;
+    bool                       meta  = false;
+    if (shown.type.p)
+        render_string(out, "type", shown.type);
+    if (shown.encoding.p)
+        render_string(out, "encoding", shown.encoding);
+    while (shown.has_meta && render_next_header(&rest, &name, &value)) {
         if (!str_starts(name, STR("meta-")))
             continue;
         render(out, meta ? STR(",") : STR(",\"meta\":{"));
@@ -158,8 +191,7 @@ type_and_meta(struct buf *out, struct str headers)
     }
     if (meta)
         render(out, STR("}"));
-    if (headers_have_retain(headers))
-        render(out, STR(",\"retain\":true"));
+    add_common_keys(out, e, &shown);
 }
 
 /* Its id; or in its place that it has none. */
@@ -198,7 +230,8 @@ message(struct buf *out, const struct entry *e, struct str cursor, size_t *at)
     render_text(out, origin_shown(e->origin));
     render(out, STR(",\"time\":"));
     quoted(out, str_of(time));
-    type_and_meta(out, e->headers);
+    if (e->headers.n > 0)
+        add_headers(out, e);
     if (at)
         *at = out->n;
     else
@@ -238,6 +271,10 @@ delivery(struct buf *out, const struct entry *e, struct str cursor, size_t *at)
     render_u64(out, e->lamport);
     render(out, STR(","));
     id_or_not_stored(out, e->mark);
+    if (e->headers.n > 0) {
+        const struct shown_headers shown = find_shown_headers(e->headers);
+        add_common_keys(out, e, &shown);
+    }
     if (e->late)
         render(out, STR(",\"late\":true"));
     lost(out, e);

@@ -21,6 +21,7 @@ struct tls_keys {
     int64_t               expire_s;
     uint64_t              generation; /* counts the loads of this process, from 1 */
     struct tls_crl_period crl_period;
+    struct hash128        derived_secret;
 };
 
 struct tls {
@@ -151,6 +152,7 @@ load_cluster(struct tls_keys *k, const char *file, struct buf *problem)
     SSL_CTX_set_mode(k->link, SSL_MODE_RELEASE_BUFFERS);
     tls_psk_accept(k->ctx, &s);
     tls_psk_dial(k->link, &s);
+    k->derived_secret = tls_secret_derive(&s.at[0]);
     OPENSSL_cleanse(&s, sizeof s);
     return ERR_OK;
 }
@@ -379,6 +381,12 @@ tls_keys_free(struct tls_keys *k)
     SSL_CTX_free(k->ctx);
     SSL_CTX_free(k->link);
     mem_free(k);
+}
+
+struct hash128
+tls_keys_derived_secret(const struct tls_keys *k)
+{
+    return k ? k->derived_secret : (struct hash128){0};
 }
 
 int64_t

@@ -11,6 +11,7 @@
 #define IO_TLS_H
 
 #include "base/buf.h"
+#include "base/hash.h"
 #include "io/tls_authorities.h"
 
 enum { TLS_TEXT_BYTES_MAX = 16 << 10 }; /* plaintext in one TLS record */
@@ -37,6 +38,8 @@ void              tls_keys_free(struct tls_keys *k); /* accepts NULL */
 /* Returns when the first certificate of the broker's chain expires, in seconds since 1970, or 0 if
  * the broker has no certificate. */
 int64_t tls_keys_expire_s(const struct tls_keys *k);
+/* Returns tls_secret_derive() of the first cluster key, or zeros without one.  `k` may be NULL. */
+struct hash128 tls_keys_derived_secret(const struct tls_keys *k);
 
 /* The period in which a revocation list is valid, in seconds since 1970. */
 struct tls_crl_period {

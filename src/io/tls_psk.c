@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -27,6 +28,17 @@ name_secret(struct tls_secret *s)
     for (size_t i = 0; i < TLS_SECRET_DIGITS; i++)
         s->name[i] = (uint8_t) "0123456789abcdef"[hash[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
     OPENSSL_cleanse(text, sizeof text);
+}
+
+struct hash128
+tls_secret_derive(const struct tls_secret *s)
+{
+    const struct str label = STR("hearsay derived secret 1");
+    uint8_t          digest[EVP_MAX_MD_SIZE];
+    struct hash128   derived;
+    CHECK(HMAC(EVP_sha256(), s->bytes, TLS_SECRET_BYTES, label.p, label.n, digest, NULL));
+    memcpy(derived.b, digest, sizeof derived.b);
+    return derived;
 }
 
 static bool

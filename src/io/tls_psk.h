@@ -19,6 +19,7 @@
 #define IO_TLS_PSK_H
 
 #include "base/buf.h"
+#include "base/hash.h"
 
 #include <openssl/ssl.h>
 
@@ -41,6 +42,9 @@ struct tls_secrets {
  * line, or has no key or more than two.  *s is then undefined, and may hold a key.  The caller
  * should wipe *s in either case. */
 MUST_USE enum err tls_secrets_load(struct tls_secrets *s, const char *file, struct buf *problem);
+
+/* Returns a secret for uses outside of TLS, from which the key cannot be recovered. */
+struct hash128 tls_secret_derive(const struct tls_secret *s);
 
 /* Makes the server context `ctx` accept links that offer any of the keys, which it copies.  Call it
  * once, before `ctx` has connections.  A handshake without a known key is not refused here, so

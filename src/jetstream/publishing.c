@@ -550,6 +550,13 @@ put_number(struct buf *to, uint64_t n, struct str behind)
     buf_append(to, behind);
 }
 
+static struct key
+name_key(const struct conn *c, struct str key)
+{
+    struct str user = !c ? STR("\n") : conn_is_anonymous(c) ? STR("") : conn_user(c);
+    return key_of(user, key, STR(""), STR(""));
+}
+
 /* Appends the Nats-Msg-Id.  Without an idempotency key, the id is this broker's nonce and a serial
  * number.  With a key, it is a hash of the user and the key, so that it is the same at every broker
  * and differs between users. */
@@ -559,8 +566,7 @@ put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str ke
     uint64_t half[2] = {js->nonce, ++js->serial};
     char     text[2 * DIGITS_HEX64];
     if (key.n > 0) {
-        struct str user = !c ? STR("\n") : conn_is_anonymous(c) ? STR("") : conn_user(c);
-        struct key k    = key_of(user, key, STR(""), STR(""));
+        struct key k = name_key(c, key);
         for (size_t i = 0; i < sizeof k.name.b; i++)
             half[i / 8] = half[i / 8] << 8 | k.name.b[i];
     }
@@ -610,6 +616,12 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
     struct msg        m  = {.topic = args->topic, .headers = args->headers};
     size_t            end[4];
     struct str        key;
+    if (args->shows_key && args->key.n > 0) {
+        const struct key named = name_key(c, args->key);
+        m.headers              = keys_prepend(js->server->keys, &named, m.headers);
+        if (m.headers.n > HEADERS_BYTES_MAX)
+            return false;
+    }
     buf_reset(t);
     if (p->log->bucket) {
         CHECK(record_of(m.headers, &key) != RECORD_NONE);

@@ -150,6 +150,15 @@ key_write(struct buf *headers, const struct key *key)
     CHECK(buf_add(headers, (struct str){(const uint8_t *)text, sizeof text}) == ERR_OK);
 }
 
+struct str
+keys_prepend(struct keys *k, const struct key *key, struct str headers)
+{
+    buf_reset(&k->headers);
+    key_write(&k->headers, key);
+    CHECK(buf_add(&k->headers, headers) == ERR_OK);
+    return buf_str(&k->headers);
+}
+
 /* Reads the key from the message's first header. Returns false if the message has no key. */
 static bool
 read_key(const struct msg *m, struct key *key)

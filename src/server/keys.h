@@ -18,7 +18,7 @@
  * (core/types/types_local_state.h), in the same transaction as the batch. When all keys of an entry
  * have been forgotten, a later batch with keys deletes the entry.
  *
- * This describes the embedded engine. The engine `jetstream` uses only key_of(), and lets NATS
+ * This describes the embedded engine. The engine `jetstream` only stores the header, and lets NATS
  * detect repetitions. */
 #ifndef SERVER_KEYS_H
 #define SERVER_KEYS_H
@@ -61,7 +61,7 @@ struct keys {
     struct map      in_flight; /* maps a key's name to its struct key_in_flight */
     /* the entries on disk have the numbers [entry_first, entry_next) */
     uint64_t   entry_first, entry_next;
-    struct buf headers; /* scratch space in which the caller may build a message's headers */
+    struct buf headers; /* the result of keys_prepend() */
 };
 
 /* Returns an empty table, which keys_free() frees. */
@@ -77,6 +77,8 @@ struct key key_of(struct str user, struct str text, struct str topic, struct str
 /* Appends the header line that carries the key, which has KEY_LINE_BYTES. The line counts only if
  * it is the first header of the message. `headers` must have no limit. */
 void key_write(struct buf *headers, const struct key *key);
+/* Returns the line of the key, followed by `headers`.  The text is valid until the next call. */
+struct str keys_prepend(struct keys *k, const struct key *key, struct str headers);
 
 /* Looks a key up before a publish, and returns:
  *   NOTFOUND   the key is new, so the message should be published

@@ -771,6 +771,7 @@ server_free(struct server *s)
     }
     loop_free(s->loop);
     keys_free(s->keys);
+    buf_fini(&s->sender_headers);
     s->engine->free(s);
     embedded_free(s->embedded);
     mqtt_server_free(s->mqtt);

@@ -13,6 +13,7 @@
 #include "front/access.h"
 #include "front/drain.h"
 #include "front/inquiry.h"
+#include "front/sender.h"
 #include "front/take.h"
 #include "io/clock.h"
 #include "server/embedded/embedded.h"
@@ -57,7 +58,6 @@ use_key(struct server *s, struct conn *c, struct publish_args *args, struct key 
 {
     struct str     user = !c ? STR("\t") : conn_is_anonymous(c) ? STR("") : conn_user(c);
     struct key_row row;
-    struct buf    *headers = &s->keys->headers;
     if (c && c->key_wait == KEY_WAIT_RUNNING)
         return ERR_BUSY;
     if (args->is_bridged)
@@ -80,10 +80,7 @@ use_key(struct server *s, struct conn *c, struct publish_args *args, struct key 
         return ERR_LIMIT;
     if (c && key_wait_begin(c, false))
         return ERR_BUSY;
-    buf_reset(headers);
-    key_write(headers, key);
-    CHECK(buf_add(headers, args->headers) == ERR_OK);
-    args->headers = buf_str(headers);
+    args->headers = keys_prepend(s->keys, key, args->headers);
     return ERR_OK;
 }
 
@@ -124,6 +121,17 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
     return e;
 }
 
+static enum err
+publish_with_sender(struct conn *c, const struct publish_args *args, const struct asker *who)
+{
+    struct publish_args named = *args;
+    if (args->will_of == 0) /* a will may be that of an earlier connection, with another login */
+        named.headers = sender_add(c, args->topic, args->headers);
+    if (named.headers.n > HEADERS_BYTES_MAX)
+        return ERR_LIMIT;
+    return c->server->engine->publish(c->server, c, &named, who);
+}
+
 enum err
 server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
 {
@@ -139,7 +147,8 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
         return ERR_BUSY;
     size_t             bytes = args->topic.n + args->headers.n + args->body.n;
     const struct asker who   = {pool_handle(c), ref, is_long, came};
-    enum err           e     = s->engine->publish(s, c, args, &who);
+    enum err           e     = s->config->topics.has_senders ? publish_with_sender(c, args, &who)
+                                                             : s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
         s->counters.publishes++;
         if (is_message)

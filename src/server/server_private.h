@@ -73,7 +73,8 @@ struct server {
     struct loop               *loop;
     struct worker
         *read_worker; /* the reader's thread, which also runs server_start_background_work() */
-    struct keys           *keys; /* of publishes */
+    struct keys           *keys;           /* of publishes */
+    struct buf             sender_headers; /* the result of sender_add() */
     struct server_counters counters;
     struct rates           rates;
     struct reloads         reloads;

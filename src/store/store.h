@@ -42,9 +42,11 @@ void store_rebuilt(struct store *s);
 MUST_USE enum err store_condemn(struct store *s);
 
 struct commit_result {
-    enum err err;
-    uint64_t lsn_first;
-    bool     is_supplied; /* a retained message without an lsn has come, and is new here */
+    enum err       err;
+    uint64_t       lsn_first;
+    bool           is_supplied; /* a retained message without an lsn has come, and is new here */
+    bool           has_outranked;
+    struct msg_set outranked; /* of a batch; only set with `has_outranked` */
 };
 
 /* Call it before each of the next three, which get the answer, and once a second: the wall clock,

@@ -516,10 +516,13 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
     s->gather.may_postpone_sync = s->postpones_syncs;
     for (uint32_t i = 0; i < count && e == ERR_OK; i++) {
         uint64_t supplied_count = s->supplied_count;
+        s->result               = &result[i];
+        result[i].has_outranked = false;
         result[i].lsn_first     = s->lsn + 1;
         e                       = write_one(s, &commit[i], received);
         result[i].is_supplied   = s->supplied_count != supplied_count;
     }
+    s->result = NULL;
     if (e == ERR_OK)
         e = lagging_heads_write_if_needed(s);
     if (e == ERR_OK)

@@ -121,6 +121,7 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_STANDS]          = "SELECT length(body) > 0, stream, seq, lsn, lamport FROM standing"
                             " WHERE topic = ?1",
     [SQL_STANDING_DROP]   = "DELETE FROM standing WHERE topic = ?1",
+    [SQL_OUTRANK]         = "UPDATE messages SET flags = flags | 65536 WHERE lsn = ?1",
     [SQL_TOPIC_REMOVED]   = "UPDATE topics SET removed = removed + 1 WHERE id = ?1",
     [SQL_TOMBSTONE]       = "SELECT " TOMBSTONE_COLUMNS " FROM tombstones b WHERE topic = ?1",
     [SQL_TOMBSTONE_PUT]   = "INSERT INTO tombstones(topic, stream, seq, lamport, hash, in_log)"
@@ -134,7 +135,7 @@ static const char *const text_of[SQL_COUNT] = {
                             " WHERE lsn = ?1",
     [SQL_RANGE]           = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags, headers,"
                             " length(body) FROM messages WHERE lsn >= ?1 AND lsn <= ?2",
-    [SQL_RANGE_ROWS]      = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags & 255,"
+    [SQL_RANGE_ROWS]      = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags & ~(255 << 8),"
                             " digest, headers, body" SMALL_ROWS,
     [SQL_RANGE_DROP]      = "DELETE" SMALL_ROWS,
     [SQL_COPIES]          = COPIES("kept", "NULL") " UNION ALL " COPIES("standing", "lsn"),

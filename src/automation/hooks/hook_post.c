@@ -5,7 +5,9 @@
 #include "codec/base64.h"
 #include "codec/http_url.h"
 #include "core/types/types_text.h"
+#include "front/context.h"
 #include "front/render.h"
+#include "front/sender.h"
 #include "io/clock.h"
 #include "history/decode/body_fields.h"
 
@@ -77,6 +79,32 @@ is_json(struct str body)
            body_fields_visit(body, NULL, NULL);
 }
 
+static bool
+has_header(struct str headers, struct str wanted)
+{
+    for (struct str name, value; render_next_header(&headers, &name, &value);)
+        if (str_eq_nocase(name, wanted))
+            return true;
+    return false;
+}
+
+/* The hook's own headers win.  The attributes of an event describe only the message's own body. */
+static void
+add_context(struct buf *out, struct str headers, bool has_own_body)
+{
+    const struct str prefix = STR("meta-");
+    for (struct str name, value; render_next_header(&headers, &name, &value);) {
+        if (!str_starts(name, prefix))
+            continue;
+        name                   = str_cut(name, prefix.n, name.n);
+        enum context_kind kind = context_kind_of(name, value);
+        if ((kind == CONTEXT_TRACE || (kind == CONTEXT_EVENT && has_own_body)) &&
+            out->n + name.n + value.n <= CONTEXT_HEADERS_BYTES_MAX &&
+            !has_header(buf_str(out), name))
+            buf_sayf(out, "%.*s: %.*s\n", STR_ARG(name), STR_ARG(value));
+    }
+}
+
 static void
 write_single(struct hook_post *post, const struct hook_options *o, const struct entry *e,
              char id[ID_BYTES])
@@ -101,6 +129,12 @@ write_single(struct hook_post *post, const struct hook_options *o, const struct 
     buf_sayf(&post->headers, "Hearsay-Id: %s\nHearsay-Time: %s\nHearsay-Topic: ", id, time);
     CHECK(http_path_encode(&post->headers, e->topic) == ERR_OK);
     render(&post->headers, STR("\n"));
+    if (sender_find(e->headers).n > 0) {
+        render(&post->headers, STR("Hearsay-Sender: "));
+        CHECK(http_path_encode(&post->headers, sender_find(e->headers)) == ERR_OK);
+        render(&post->headers, STR("\n"));
+    }
+    add_context(&post->headers, e->headers, has_body && !o->body && !o->lines);
     render(&post->body, has_body ? e->body : STR(""));
 }
 

@@ -688,16 +688,17 @@ pull_tail(struct session *s, const struct journal *j, const struct tail_item *t,
         note(s, mark, lamport);
         if (is_seen || !wants(s->filters, m->topic))
             continue;
-        *entry = (struct entry){.lsn     = lsn,
-                                .mark    = mark,
-                                .lamport = lamport,
-                                .wall    = b->wall,
-                                .origin  = journal_find(j, b->stream)->origin,
-                                .topic   = m->topic,
-                                .headers = m->headers,
-                                .body    = m->body,
-                                .blob    = t->batch,
-                                .late    = t->late};
+        *entry = (struct entry){.lsn          = lsn,
+                                .mark         = mark,
+                                .lamport      = lamport,
+                                .wall         = b->wall,
+                                .origin       = journal_find(j, b->stream)->origin,
+                                .topic        = m->topic,
+                                .headers      = m->headers,
+                                .body         = m->body,
+                                .blob         = t->batch,
+                                .late         = t->late,
+                                .is_outranked = msg_set_has(t->outranked, i)};
         return true;
     }
     return false;

@@ -204,15 +204,16 @@ scan_batch(struct sessions *all, const struct journal *j, const struct tail_item
             return true;
         if (m->flags & MSG_DIGEST_ONLY)
             return false;
-        scan_message(all, &(struct entry){.lsn     = t->lsn + i,
-                                          .mark    = {b->stream, b->first + i},
-                                          .lamport = b->lamport_first + i,
-                                          .wall    = b->wall,
-                                          .origin  = origin,
-                                          .topic   = m->topic,
-                                          .headers = m->headers,
-                                          .body    = m->body,
-                                          .late    = t->late});
+        scan_message(all, &(struct entry){.lsn          = t->lsn + i,
+                                          .mark         = {b->stream, b->first + i},
+                                          .lamport      = b->lamport_first + i,
+                                          .wall         = b->wall,
+                                          .origin       = origin,
+                                          .topic        = m->topic,
+                                          .headers      = m->headers,
+                                          .body         = m->body,
+                                          .late         = t->late,
+                                          .is_outranked = msg_set_has(t->outranked, i)});
     }
     return true;
 }

@@ -700,7 +700,7 @@ borrow(const struct intake *in, struct repair *r, struct batch *b)
     r->too_large = bare_too_large(in->g, b);
     if (r->is_read && r->what.lsn > 0) {
         blob_drop(all->borrowed.batch);
-        all->borrowed = (struct tail_item){r->what.lsn, b, r->what.is_late};
+        all->borrowed = (struct tail_item){.lsn = r->what.lsn, .batch = b, .late = r->what.is_late};
     } else {
         blob_drop(b);
     }

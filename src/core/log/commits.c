@@ -113,23 +113,25 @@ commits_flush(struct commits *c, struct out *out)
     c->waiting_bytes = 0;
 }
 
-bool
-commits_show_next(struct commits *c, struct pending *p)
+struct pending *
+commits_next_to_show(struct commits *c)
 {
     for (; c->checked < c->count; c->checked++) {
         struct pending *next = at(c, c->checked);
-        if (next->is_visible || (next->commit.kind != COMMIT_BATCH && !next->gaps))
-            continue;
-        if (!next->is_deferred)
-            return false;
-        next->is_visible = true;
-        c->visible_bytes += bytes_of(next);
-        c->carriers--;
-        c->own -= next->own;
-        *p = *next;
-        return true;
+        if (!next->is_visible && (next->commit.kind == COMMIT_BATCH || next->gaps))
+            return next->is_deferred ? next : NULL;
     }
-    return false;
+    return NULL;
+}
+
+struct pending
+commits_show(struct commits *c, struct pending *next)
+{
+    next->is_visible = true;
+    c->visible_bytes += bytes_of(next);
+    c->carriers--;
+    c->own -= next->own;
+    return *next;
 }
 
 void

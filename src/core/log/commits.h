@@ -57,9 +57,11 @@ void commits_add(struct commits *c, struct out *out, const struct pending *p);
 struct pending commits_take(struct commits *c, uint64_t id);
 /* Adds an EFFECT_PERSIST for each commit that waits, with its own references of batch and gaps. */
 void commits_flush(struct commits *c, struct out *out);
-/* Marks the next deferred batch as visible, and copies it to *p without any reference.  Returns
- * false if there is none, or if an urgent batch before it is not on disk yet. */
-bool commits_show_next(struct commits *c, struct pending *p);
+/* Returns the next deferred batch that may become visible.  Returns NULL
+ * if there is none, or if an urgent batch before it is not on disk yet. */
+struct pending *commits_next_to_show(struct commits *c);
+/* Marks that batch as visible, and returns a copy without any reference. */
+struct pending commits_show(struct commits *c, struct pending *next);
 /* Keeps a visible batch whose commit has failed, with a reference of its own. */
 void commits_set_aside(struct commits *c, const struct pending *p);
 /* Hands the batches that were set aside to the store again. */

@@ -588,6 +588,7 @@ journal_show(struct journal *j, struct batch *b, bool late)
         blob_drop(s->owed);
         s->owed = NULL;
     }
+    uint64_t stamp_before = j->stamp;
     if (s->visible_stamp > j->stamp)
         j->stamp = s->visible_stamp;
 
@@ -599,8 +600,8 @@ journal_show(struct journal *j, struct batch *b, bool late)
 
     uint64_t lsn = j->lsn + 1;
     j->lsn += batch_lsns(b);
-    j->tail.lsn_pinned = j->durable_lsn + 1;
-    tail_push(&j->tail, b, late);
+    j->tail.lsn_pinned                         = j->durable_lsn + 1;
+    tail_push(&j->tail, b, late)->stamp_before = stamp_before;
     return lsn;
 }
 

@@ -34,6 +34,8 @@ drop_oldest(struct tail *t)
     struct tail_item *oldest = item(t, 0);
     t->bytes -= batch_bytes(oldest->batch);
     blob_drop(oldest->batch);
+    if (oldest->outranked)
+        mem_free(oldest->outranked);
     t->first = (t->first + 1) & (t->cap - 1);
     t->count--;
     t->lsn_first = t->count > 0 ? item(t, 0)->lsn : t->lsn_end;
@@ -92,16 +94,26 @@ grow(struct tail *t)
     t->cap   = cap;
 }
 
-void
+struct tail_item *
 tail_push(struct tail *t, struct batch *b, bool late)
 {
     if (t->count == t->cap)
         grow(t);
     blob_keep(b);
-    *item(t, t->count++) = (struct tail_item){t->lsn_end, b, late};
+    struct tail_item *newest = item(t, t->count++);
+    *newest                  = (struct tail_item){.lsn = t->lsn_end, .batch = b, .late = late};
     t->bytes += batch_bytes(b);
     t->lsn_end += batch_lsns(b);
     fit(t);
+    return newest;
+}
+
+void
+tail_set_outranked(struct tail *t, const struct msg_set *outranked)
+{
+    struct tail_item *newest = item(t, t->count - 1);
+    newest->outranked        = mem_new(sizeof *outranked);
+    *newest->outranked       = *outranked;
 }
 
 void

@@ -6,9 +6,11 @@
 #include "core/types/types.h"
 
 struct tail_item {
-    uint64_t      lsn; /* of the first message */
-    struct batch *batch;
-    bool          late;
+    uint64_t        lsn; /* of the first message */
+    struct batch   *batch;
+    bool            late;
+    uint64_t        stamp_before; /* the highest stamp of all earlier batches of the log */
+    struct msg_set *outranked;    /* owned; NULL if none of its messages is */
 };
 
 struct tail;
@@ -19,7 +21,9 @@ void tail_fini(struct tail *t);
 
 /* The next of the log; takes a reference of its own.  The oldest go where all are beyond
  * bytes_max; the newest stays, however large: whoever follows is served from it. */
-void tail_push(struct tail *t, struct batch *b, bool late);
+struct tail_item *tail_push(struct tail *t, struct batch *b, bool late);
+/* Copies the set into the newest item. */
+void tail_set_outranked(struct tail *t, const struct msg_set *outranked);
 /* What is beyond it goes at once, but for the newest. */
 void tail_set_max(struct tail *t, size_t bytes_max);
 /* Nobody needs it now: keep so much of it. */

@@ -84,6 +84,18 @@ batch_is_gap(const struct batch *b)
     return b->gap_last != 0;
 }
 
+/* Some of the messages of one batch: a bit for each index. */
+struct msg_set {
+    uint8_t bits[BATCH_MESSAGES_MAX / 8];
+};
+
+/* NULL stands for the empty set. */
+static inline bool
+msg_set_has(const struct msg_set *set, uint64_t index)
+{
+    return set && set->bits[index / 8] >> index % 8 & 1;
+}
+
 /* The origin of a gap where the stream's first batch never came: no broker knows who published it,
  * and a gap without an origin is refused by its peers. */
 #define ORIGIN_UNKNOWN STR("unknown:0")
@@ -117,12 +129,13 @@ struct entry {
     struct wall wall;
     struct str  origin; /* "host:port" of the stream's broker, or ORIGIN_UNKNOWN */
     struct str  topic, headers, body;
-    void       *blob;        /* who keeps it keeps these texts; NULL: nobody can */
-    bool        late;        /* stored out of its causal order */
-    uint64_t    gap_to;      /* not 0: mark.seq .. gap_to of mark.stream are gone */
-    uint64_t    gap_expired; /* so many before and at gap_to had expired; may exceed the gap */
-    uint64_t    live;        /* not 0: it is stored nowhere; a number of its own in this process */
-    uint64_t    lost;        /* live: so many before it did not wait for this subscription */
+    void       *blob;         /* who keeps it keeps these texts; NULL: nobody can */
+    bool        late;         /* stored out of its causal order */
+    bool        is_outranked; /* see types_retained.h */
+    uint64_t    gap_to;       /* not 0: mark.seq .. gap_to of mark.stream are gone */
+    uint64_t    gap_expired;  /* so many before and at gap_to had expired; may exceed the gap */
+    uint64_t    live;         /* not 0: it is stored nowhere; a number of its own in this process */
+    uint64_t    lost;         /* live: so many before it did not wait for this subscription */
 };
 
 enum topic_statistics { TOPIC_STATISTICS_UNSAID, TOPIC_STATISTICS_YES, TOPIC_STATISTICS_NO };
@@ -133,6 +146,8 @@ struct topic_rule {
     struct str filter;
     bool       store;
     bool       keeps_all;    /* the section says so, instead of leaving `keep` out */
+    bool       has_sender;   /* see front/sender.h */
+    bool       lacks_sender; /* the section says so, instead of leaving `sender` out */
     uint32_t   expire_s;     /* of messages that do not say it themselves; 0: they never expire */
     uint32_t   keep;         /* the store keeps only so many messages of each topic; 0: all */
     uint64_t   retention_ms; /* the store erases older messages; 0: it does not */

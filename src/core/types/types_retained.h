@@ -6,7 +6,12 @@
  * engine compares messages by Lamport time, then by stream and seq; the engine `jetstream` takes
  * the one that NATS stored last.  If that message has an empty body, the topic has no retained
  * message (MQTT-3.3.1-6).  No client can write the header line itself, and releases that do not
- * know the line pass it on unchanged. */
+ * know the line pass it on unchanged.
+ *
+ * A log has its messages in the order of their arrival, so after a partition the loser may follow
+ * the winner.  A retained message is *outranked* if it loses against one that this broker has got
+ * earlier.  The store decides that when it appends the message, and the mark never changes.  So a
+ * reader that ignores outranked messages ends with the broker's retained message. */
 #ifndef CORE_TYPES_TYPES_RETAINED_H
 #define CORE_TYPES_TYPES_RETAINED_H
 

@@ -644,8 +644,10 @@ front_awaited(struct conn *c, uint64_t ref, bool reached, uint32_t copies)
 static void
 front_ready(struct conn *c, struct sub *sub)
 {
+    struct http_conn *h = conn_state(c);
     (void)sub;
-    http_poll_ready(c, conn_state(c));
+    if (h->call && h->call->ready)
+        h->call->ready(c, h);
 }
 
 /* Over a slow link a long request takes its time; a byte now and then earns next to none. */

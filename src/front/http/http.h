@@ -87,6 +87,7 @@ struct solo_call {
                      struct str next);
     void (*deadline)(struct conn *c, struct http_conn *h); /* of HTTP_TIMER_POLL */
     void (*resume)(struct conn *c, struct http_conn *h);
+    void (*ready)(struct conn *c, struct http_conn *h);
     /* If this is NULL, the call keeps its rights until it answers. */
     void (*ousted)(struct conn *c, struct http_conn *h);
     size_t (*kept)(const struct http_conn *h);
@@ -300,6 +301,9 @@ void http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_
 
 /* Answers a request whose page of retained messages has come with this error. */
 void http_retained_refuse(struct conn *c, struct http_conn *h, enum err err);
+/* Answers a request with watch=1, whose client may subscribe to the valid filter. */
+void http_watch_begin(struct conn *c, struct http_conn *h, const struct http_ask *ask,
+                      struct str filter);
 
 /* ---- parameters ---- */
 

@@ -4,9 +4,11 @@
  * broker: `sandbox` keeps a browser from running a page among them as one of our own. */
 #include "front/http/http.h"
 
+#include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/http/http_feature.h"
 #include "front/render.h"
+#include "front/sender.h"
 
 static const struct solo_call latest_call;
 
@@ -155,6 +157,11 @@ answer(struct conn *c, struct http_conn *h, const struct entry *e)
     line(out, "Hearsay-Origin", origin_shown(e->origin));
     line(out, "Hearsay-Time", str_of(time));
     add_meta(out, e->headers);
+    if (sender_find(e->headers).n > 0) {
+        render(out, STR("Hearsay-Sender: "));
+        CHECK(http_path_encode(out, sender_find(e->headers)) == ERR_OK);
+        render(out, STR("\r\n"));
+    }
     struct str coding = stored(e->headers, STR("content-encoding"));
     if (coding.n > 0)
         line(out, "Content-Encoding", coding);

@@ -1,6 +1,7 @@
 #include "front/http/http_options.h"
 
 #include "base/utf8.h"
+#include "front/context.h"
 #include "front/http/http.h"
 #include "front/render.h"
 
@@ -172,6 +173,33 @@ describes_body(struct str name, struct str value)
             !str_eq_nocase(value, STR("identity")));
 }
 
+/* A quick test for "ce-" and "trace", which spares most publishes the call of add_context(). */
+static bool
+may_be_context(struct str name)
+{
+    return name.n > 3 && (name.p[2] == '-' || (name.p[0] | 0x20) == 't');
+}
+
+/* Appends the headers of context.h as meta, except those whose names are taken. */
+static void
+add_context(const struct http_headers *headers, struct buf *out)
+{
+    for (uint32_t i = 0; i < headers->count; i++) {
+        size_t before = out->n;
+        if (context_kind_of(headers->at[i].name, headers->at[i].value) == CONTEXT_NONE)
+            continue;
+        render(out, STR("meta-"));
+        add_lower_case(out, headers->at[i].name);
+        bool is_taken =
+            has_line(str_cut(buf_str(out), 0, before), str_cut(buf_str(out), before, out->n));
+        render(out, STR(": "));
+        add_value(out, headers->at[i].value);
+        render(out, STR("\n"));
+        if (is_taken || out->n > CONTEXT_HEADERS_BYTES_MAX)
+            out->n = before;
+    }
+}
+
 static struct http_problem
 refuse_headers(const char *why)
 {
@@ -183,10 +211,12 @@ http_options_add_headers(const struct http_headers *headers, bool is_message,
                          const struct publish_options *o, struct buf *out)
 {
     const struct str meta = header_of(PUBLISH_META), dropped = STR("Hearsay-");
+    bool             may_have_context = false;
     for (uint32_t i = 0; i < headers->count; i++) {
         struct str name = headers->at[i].name, value = headers->at[i].value;
         bool       is_type = is_message && describes_body(name, value);
         bool       is_meta = name.n > meta.n && str_eq_nocase(str_cut(name, 0, meta.n), meta);
+        may_have_context |= may_be_context(name);
         if (!is_type && !is_meta)
             continue;
         size_t     before = out->n;
@@ -198,6 +228,8 @@ http_options_add_headers(const struct http_headers *headers, bool is_message,
         add_value(out, value);
         render(out, STR("\n"));
     }
+    if (may_have_context && is_message)
+        add_context(headers, out);
     if (o->expire_s > 0 && has_line(buf_str(out), STR("meta-message-expiry")))
         return refuse_headers("send Hearsay-Expire or Hearsay-Meta-Message-Expiry, not both");
     size_t before = out->n; /* the options count for the limit, but the caller appends them */

@@ -732,5 +732,8 @@ on_ousted(struct conn *c, struct http_conn *h)
     (h->poll->kind == HTTP_POLL_ONCE ? answer : http_call_abort)(c, h);
 }
 
-static const struct solo_call poll_call = {
-    .deadline = on_deadline, .resume = on_resume, .ousted = on_ousted, .close = free_poll};
+static const struct solo_call poll_call = {.deadline = on_deadline,
+                                           .resume   = on_resume,
+                                           .ready    = http_poll_ready,
+                                           .ousted   = on_ousted,
+                                           .close    = free_poll};

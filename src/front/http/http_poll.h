@@ -96,10 +96,15 @@ bool http_poll_cursor(struct conn *c, struct http_conn *h, struct str *cursor);
  * POST /topics or a topic list. */
 void http_poll_doubted(struct conn *c, struct http_conn *h);
 
-/* ---- streams: except for http_stream_type(), h->poll must be a stream ---- */
+/* ---- streams: except for the first three functions, h->poll must be a stream ---- */
 
 /* Returns the static Content-Type for a stream.  `kind` is HTTP_POLL_SSE or HTTP_POLL_NDJSON. */
 struct str http_stream_type(enum http_poll_kind kind);
+
+/* These two write a text or a message to a response that has begun.  `cursor` may be empty. */
+void http_stream_write(struct conn *c, const struct http_conn *h, struct str text);
+void http_stream_write_message(struct conn *c, struct http_conn *h, enum http_poll_kind kind,
+                               const struct entry *e, struct str cursor);
 
 /* Writes the response head and the starting cursor, starts the ping timer, and sends the messages
  * that are ready.  Call it once, after subscribing.  If the starting cursor is not known yet (see

@@ -30,11 +30,12 @@ is_too_long(struct str from)
 
 #define WRONG_FROM "from must be the `next` of the page before, percent-encoded"
 
-enum { FROM, EARLY };
+enum { FROM, EARLY, WATCH };
 static const struct http_param rows[] = {
     [FROM] =
         HTTP_PARAM("from", SPACED, HTTP_FROM_HELP, .wrong = WRONG_FROM, .has_near_misses = true),
     [EARLY] = HTTP_PARAM_EARLY,
+    [WATCH] = HTTP_PARAM("watch", FLAG, "stream the values, and then their changes"),
 };
 const struct http_params http_retained_params = {HTTP_ROWS(rows)};
 
@@ -110,8 +111,14 @@ http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         p = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
     if (p.status == 0 && is_too_long(from))
         p = (struct http_problem){400, "bad_parameter", WRONG_FROM};
+    if (p.status == 0 && from.n > 0 && a.value[WATCH].number)
+        p = (struct http_problem){400, "bad_parameter", "a watch has no pages: leave out from"};
     if (p.status) {
         http_reply_problem(c, h, p.status, p.code, p.detail);
+        return ERR_OK;
+    }
+    if (a.value[WATCH].number) {
+        http_watch_begin(c, h, ask, filter);
         return ERR_OK;
     }
     CHECK(vector_copy(&h->after_vector, server_visible_vector(s)) == ERR_OK);

@@ -18,8 +18,8 @@ static const enum output_format face[2][2] = {
     {OUTPUT_SSE, OUTPUT_SSE_CHUNKED},
 };
 
-static void
-say_text(struct conn *c, const struct http_conn *h, struct str text)
+void
+http_stream_write(struct conn *c, const struct http_conn *h, struct str text)
 {
     struct buf *out = conn_out(c);
     if (h->as.version_minor > 0)
@@ -31,7 +31,7 @@ say_text(struct conn *c, const struct http_conn *h, struct str text)
 static void
 say(struct conn *c, struct http_conn *h)
 {
-    say_text(c, h, buf_str(&h->text));
+    http_stream_write(c, h, buf_str(&h->text));
 }
 
 /* Its body belongs at `at` of the text. */
@@ -39,10 +39,10 @@ static void
 say_around(struct conn *c, struct http_conn *h, const struct entry *e, size_t at)
 {
     struct str text = buf_str(&h->text);
-    say_text(c, h, str_cut(text, 0, at));
+    http_stream_write(c, h, str_cut(text, 0, at));
     conn_write_large(
         c, &(struct large_body){e->body, e->blob, "body", h->as.version_minor > 0, e->mark});
-    say_text(c, h, str_cut(text, at, text.n));
+    http_stream_write(c, h, str_cut(text, at, text.n));
 }
 
 /* False: `since`, and the disk has not told yet where that is. */
@@ -90,11 +90,12 @@ say_gap(struct conn *c, struct http_conn *h, const struct entry *gap)
     say(c, h);
 }
 
-static void
-say_long(struct conn *c, struct http_conn *h, const struct entry *e, struct str cursor)
+void
+http_stream_write_message(struct conn *c, struct http_conn *h, enum http_poll_kind kind,
+                          const struct entry *e, struct str cursor)
 {
-    bool   sse = h->poll->kind == HTTP_POLL_SSE;
-    size_t at;
+    bool   sse = kind == HTTP_POLL_SSE;
+    size_t at  = 0;
     buf_reset(&h->text);
     if (sse && cursor.n > 0) {
         render(&h->text, STR("id: "));
@@ -102,9 +103,15 @@ say_long(struct conn *c, struct http_conn *h, const struct entry *e, struct str 
         render(&h->text, STR("\n"));
     }
     render(&h->text, sse ? STR("data: ") : STR(""));
-    render_message_around(&h->text, e, sse ? STR("") : cursor, &at);
+    if (entry_is_large(e))
+        render_message_around(&h->text, e, sse ? STR("") : cursor, &at);
+    else
+        render_message(&h->text, e, sse ? STR("") : cursor);
     render(&h->text, sse ? STR("\n\n") : STR("\n"));
-    say_around(c, h, e, at);
+    if (entry_is_large(e))
+        say_around(c, h, e, at);
+    else
+        say(c, h);
 }
 
 static void
@@ -123,7 +130,7 @@ say_entry(struct conn *c, const struct entry *e)
         say_gap(c, h, e);
     } else {
         CHECK(e->live != 0 || place(c, h, &cursor)); /* as in say_gap() */
-        say_long(c, h, e, cursor);
+        http_stream_write_message(c, h, h->poll->kind, e, cursor);
     }
     return e->live != 0 ? 0 : h->poll->sent_cursor_hash;
 }

@@ -125,6 +125,9 @@ struct mqtt_session {
     /* Sends retained messages for new subscriptions; NULL if none are pending. */
     struct retained_sender *retained;
 
+    /* The winners that the client has yet to get (owed.h); NULL if there are none. */
+    struct mqtt_owed *owed;
+
     /* Progress in sending history. */
     const struct mqtt_history *history; /* lazy */
 
@@ -484,7 +487,7 @@ struct mqtt_conn {
     bool is_searching_last;
 
     /* The client wants each message's id or time as a user property. */
-    bool wants_id, wants_time;
+    bool wants_id, wants_time, wants_sender;
 
     /* The client is a Hearsay bridge, so messages have a trail in both directions (trail.h). */
     bool has_trails;
@@ -515,6 +518,8 @@ struct mqtt_server {
 
     /* Requests for a page of retained messages so far; gives each request its serial. */
     uint64_t retained_read_count;
+
+    size_t owed_bytes; /* of all sessions (owed.h) */
 
     /* counts.sessions is not kept up to date; mqtt_server_counts() takes it from the map. */
     struct mqtt_counts counts;

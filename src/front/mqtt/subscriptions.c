@@ -278,7 +278,7 @@ subscription_match_one(const struct subscription *subscription, struct mqtt_matc
 /* The facts about a message, besides its topic, that decide whether a subscription accepts it. */
 struct offer {
     uint64_t                   lsn;
-    bool                       is_own, is_history;
+    bool                       is_own, is_history, is_winner;
     const struct past_message *past; /* NULL for a message that is not of the past */
 };
 
@@ -299,6 +299,7 @@ accepts_offer(const struct subscription *subscription, struct offer o)
     bool is_new = o.lsn == 0 || o.lsn >= subscription->lsn;
     return (o.is_history ? subscription->is_reading_history && !is_new : is_new) &&
            !(o.is_own && subscription->no_local) &&
+           !(o.is_winner && subscription->refuses_retained) &&
            !(o.past && subscription_skips(subscription, o.past));
 }
 
@@ -329,22 +330,29 @@ void
 subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn, bool is_own,
                     struct mqtt_match *match)
 {
-    match_offer(table, topic, (struct offer){lsn, is_own, false, NULL}, match);
+    match_offer(table, topic, (struct offer){lsn, is_own, false, false, NULL}, match);
 }
 
 void
 subscriptions_match_past(const struct subscriptions *table, const struct past_message *past,
                          bool is_own, struct mqtt_match *match)
 {
-    match_offer(table, past->entry->topic, (struct offer){past->entry->lsn, is_own, false, past},
-                match);
+    match_offer(table, past->entry->topic,
+                (struct offer){past->entry->lsn, is_own, false, false, past}, match);
+}
+
+void
+subscriptions_match_winner(const struct subscriptions *table, struct str topic, bool is_own,
+                           struct mqtt_match *match)
+{
+    match_offer(table, topic, (struct offer){.is_own = is_own, .is_winner = true}, match);
 }
 
 void
 subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
                             bool is_own, struct mqtt_match *match)
 {
-    match_offer(table, topic, (struct offer){lsn, is_own, true, NULL}, match);
+    match_offer(table, topic, (struct offer){lsn, is_own, true, false, NULL}, match);
 }
 
 struct image_subscription

@@ -186,6 +186,10 @@ void subscriptions_match_past(const struct subscriptions *table, const struct pa
 void subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
                                  bool is_own, struct mqtt_match *match);
 
+/* Like subscriptions_match() with the lsn 0, without the subscriptions with Retain Handling 2. */
+void subscriptions_match_winner(const struct subscriptions *table, struct str topic, bool is_own,
+                                struct mqtt_match *match);
+
 /* Returns the subscription as a value for an encoder, which borrows its texts. */
 struct image_subscription subscription_image(const struct subscription *w);
 

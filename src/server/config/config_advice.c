@@ -101,6 +101,8 @@ advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t la
         topic_rule_has_statistics(old) != topic_rule_has_statistics(rule))
         buf_sayf(&lines, "%s'statistics = %s'", lines.n > 0 ? " and " : "",
                  topic_rule_has_statistics(old) ? "yes" : "no");
+    if (old->has_sender && !rule->has_sender && !rule->lacks_sender)
+        buf_sayf(&lines, "%s'sender = yes'", lines.n > 0 ? " and " : "");
     if (lines.n > 0 && !is_overlap_taken(t, earlier, later))
         tracef(
             TRACE_WARN,

@@ -106,6 +106,8 @@ list_rule(struct lister *l, const struct topic_rule *rule, int line)
         config_time_text(rule->expire_s * UINT64_C(1000), &l->value);
         add_value(l, "expire");
     }
+    if (rule->has_sender)
+        add_entry(l, STR("sender"), STR("yes"));
     if (rule->statistics != TOPIC_STATISTICS_UNSAID)
         add_entry(l, STR("statistics"),
                   rule->statistics == TOPIC_STATISTICS_YES ? STR("yes") : STR("no"));

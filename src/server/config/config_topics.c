@@ -75,9 +75,14 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
     } else if (str_eq_nocase(str_of(name), STR("stale-after"))) {
         if (!expiry_read(text, &t->rule[number].stale_after_s))
             return "it " EXPIRY_TIMES;
+    } else if (str_eq_nocase(str_of(name), STR("sender"))) {
+        if (!text_to_flag(text, &t->rule[number].has_sender))
+            return "it must be yes or no";
+        t->rule[number].lacks_sender = !t->rule[number].has_sender;
+        t->has_senders |= t->rule[number].has_sender;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
         return "the settings of a topic are store, keep, retention and expire, and statistics, "
-               "time-field, time-zone and stale-after";
+               "time-field, time-zone, stale-after and sender";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }
@@ -106,6 +111,7 @@ config_topics_keep(struct config_topics *t, uint32_t index, const struct topic_r
     memmove(t->line + index + 1, t->line + index, (t->count - index) * sizeof *t->line);
     t->rule[index] = *rule;
     t->line[index] = 0;
+    t->has_senders |= rule->has_sender;
     t->count++;
     size_t bytes = 0;
     for (uint32_t i = 0; i < t->count; i++)

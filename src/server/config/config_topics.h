@@ -15,7 +15,8 @@ struct config_topics {
     bool              *said; /* something, of each */
     int               *line; /* of each section's head; 0: reload-guard keeps the rule */
     uint32_t           count;
-    uint8_t           *text; /* the filters */
+    uint8_t           *text;        /* the filters */
+    bool               has_senders; /* false: no rule has `sender = yes` */
 };
 
 void config_topics_init(struct config_topics *t, size_t file_bytes);

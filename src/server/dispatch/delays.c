@@ -29,6 +29,7 @@
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/cluster.h"
+#include "front/sender.h"
 #include "front/take.h"
 #include "front/users.h"
 #include "io/entropy.h"
@@ -346,17 +347,17 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
     struct buf line, body;
     if (!conn_may_publish(c, args->topic))
         return ERR_DENIED;
-    write_sender(c, args->headers, user);
-    if (args->headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
+    const struct str headers = sender_add(c, args->topic, args->headers);
+    write_sender(c, headers, user);
+    if (headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
         return ERR_LIMIT;
     buf_init(&line, 0);
     buf_init(&body, 0);
     format_key(make_id(c->server->dispatch.delays), key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
-    buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n,
-             strlen(user) + args->headers.n);
+    buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n, strlen(user) + headers.n);
     CHECK(buf_add(&body, args->topic) == ERR_OK && buf_add(&body, str_of(user)) == ERR_OK &&
-          buf_add(&body, args->headers) == ERR_OK && buf_add(&body, args->body) == ERR_OK);
+          buf_add(&body, headers) == ERR_OK && buf_add(&body, args->body) == ERR_OK);
     const struct publish_args record = {.topic      = STR(RECORD_TOPIC),
                                         .headers    = buf_str(&line),
                                         .body       = buf_str(&body),
@@ -528,8 +529,9 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
              "%.*s"
              "meta-delayed-id: %s\n",
              STR_ARG(args.headers), id);
-    args.headers = buf_str(&headers);
-    enum err e   = server_publish_own(all->server, &args);
+    args.headers   = buf_str(&headers);
+    args.shows_key = true;
+    enum err e     = server_publish_own(all->server, &args);
     buf_fini(&headers);
     if (e != ERR_OK) {
         enter(all, d, DELAY_DUE); /* a later turn tries again */

@@ -31,7 +31,7 @@ static const char old_text[] =
     " FROM messages m LEFT JOIN topics t ON t.id = topic WHERE m.lsn = ?1";
 static const char put_numbers[] =
     "UPDATE messages SET stream = ?2, seq = ?3, lamport = ?4, wall_ms = ?6,"
-    " flags = iif(body IS NULL, (flags | 1) & ~4, flags & 2), digest = ?8"
+    " flags = iif(body IS NULL, (flags | 1) & ~4, flags & (2 | 65536)), digest = ?8"
     " WHERE lsn = ?1";
 static const char put_batch[] =
     "INSERT OR REPLACE INTO batches(stream, first, last, lsn, lamport_first, wall_ms,"

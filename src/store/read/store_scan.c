@@ -204,11 +204,12 @@ take_row(struct scan *s, sqlite3_stmt *q, bool named)
 {
     uint64_t     flags  = sql_u64(q, 6);
     bool         wanted = true, fits = true;
-    struct entry e           = {.lsn     = sql_u64(q, 0),
-                                .mark    = {sql_u64(q, 1), sql_u64(q, 2)},
-                                .lamport = sql_u64(q, 3),
-                                .wall    = {sqlite3_column_int64(q, 5)},
-                                .late    = flags & ROW_LATE};
+    struct entry e           = {.lsn          = sql_u64(q, 0),
+                                .mark         = {sql_u64(q, 1), sql_u64(q, 2)},
+                                .lamport      = sql_u64(q, 3),
+                                .wall         = {sqlite3_column_int64(q, 5)},
+                                .late         = flags & ROW_LATE,
+                                .is_outranked = flags & ROW_OUTRANKED};
     enum err     err         = verify_place(s->r, &e, flags & ROW_GAP);
     bool         is_replaced = flags & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
     if (err == ERR_CORRUPT || (err == ERR_OK && flags & ROW_DIGEST_ONLY && !is_replaced)) {

@@ -63,6 +63,19 @@ retained_msgs_drop(struct store *s, struct topic *topic, const struct entry *fou
     return sql_run(s->db, s->sql[SQL_STANDING_DROP]);
 }
 
+/* Marks the row at `lsn`.  The commit's result tells core, which has the batch in memory. */
+static enum err
+mark_outranked(struct store *s, uint32_t index, uint64_t lsn)
+{
+    struct commit_result *result = s->result;
+    if (!result->has_outranked)
+        result->outranked = (struct msg_set){0};
+    result->has_outranked = true;
+    result->outranked.bits[index / 8] |= (uint8_t)(1u << index % 8);
+    sql_bind_u64(s->sql[SQL_OUTRANK], 1, lsn);
+    return sql_run(s->db, s->sql[SQL_OUTRANK]);
+}
+
 enum err
 retained_msgs_put(struct store *s, const struct topic *topic, const struct batch *b, uint32_t i,
                   uint64_t lsn)
@@ -80,7 +93,7 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     if (e == ERR_OK && old.mark.seq == 0) /* a row is always newer than its topic's tombstone */
         e = tombstones_hide(s, &it, &is_hidden);
     if (is_hidden)
-        return e;
+        return e == ERR_OK && lsn > 0 ? mark_outranked(s, i, lsn) : e;
     if (old.body.n == 0)
         survey_add_row(&s->survey, 2 * m->topic.n + m->headers.n + m->body.n);
     if (topic->has_rule)
@@ -102,10 +115,12 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     sql_bind_blob(q, 11, m->body.p, m->body.n);
     if (e == ERR_OK)
         e = sql_run(s->db, q);
-    if (e != ERR_OK || sqlite3_changes(s->db) == 0)
+    if (e != ERR_OK)
         return e;
+    if (sqlite3_changes(s->db) == 0) /* after a repair, the winner may lie later in the log */
+        return old.lsn < lsn ? mark_outranked(s, i, lsn) : ERR_OK;
     s->standing += (m->body.n > 0 ? 1 : 0) - (old.body.n > 0 ? UINT64_C(1) : 0);
-    s->supplied_count += lsn == 0 && !is_known && m->body.n > 0;
+    s->supplied_count += lsn == 0 && !is_known && (m->body.n > 0 || old.body.n > 0);
     return ERR_OK;
 }
 

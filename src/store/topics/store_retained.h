@@ -28,8 +28,8 @@ enum err retained_msgs_drop(struct store *s, struct topic *topic, const struct e
 /* Makes b->msg[i] the retained message of `topic`, by copying it with its whole body into the
  * table.  It changes nothing and returns OK if the table has a newer message or tombstone for the
  * topic, or if the message lacks the header "retain: 1", as a digest-only message does.  `lsn` is
- * the message's position in the log, or 0 if it is not in the log.  Call it inside a
- * transaction. */
+ * the message's position in the log, or 0 if it is not in the log.  A message of the log that
+ * loses is marked as outranked.  Call it while a commit is being written. */
 enum err retained_msgs_put(struct store *s, const struct topic *topic, const struct batch *b,
                            uint32_t i, uint64_t lsn);
 /* Starts the scan described above, and does its first step, which covers the newest million lsns.

@@ -56,6 +56,14 @@ static const struct api_answer read_answers[] = {
     {0},
 };
 
+static const struct api_answer retained_answers[] = {
+    {"200", "a page of retained messages; with watch, an endless NDJSON or SSE response",
+     API_CONTENT({JSON, "RetainedPage"}, {NDJSON, "Message|WatchMark"},
+                 {"text/event-stream", "string"}),
+     NULL},
+    {0},
+};
+
 static const struct api_answer topics_answers[] = {
     {"200", "the list of topics; with filter, a page or a subscription",
      API_CONTENT({JSON, "TopicList|Page"}, {NDJSON, "Message|StreamPosition"},
@@ -194,7 +202,7 @@ const struct api_operation api_operations[] = {
         .id        = "readRetained",
         .path_help = FILTER,
         .query     = &http_retained_params,
-        .answers   = JSON_ANSWER("a page of retained messages", "RetainedPage"),
+        .answers   = retained_answers,
     },
     {
         .route     = "DELETE /retained/{filter}",

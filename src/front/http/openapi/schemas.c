@@ -28,6 +28,9 @@ static const struct api_field message[] = {
     {"encoding?", "string", "how the body is compressed"},
     {"meta?", "pairs", "names and values that were published with the message"},
     {"retain?", "boolean", "it was published as the retained message of its topic"},
+    {"outranked?", "boolean", "it loses against a retained message earlier in this broker's log"},
+    {"sender?", "string", "the publisher's login, if the topic has sender = yes"},
+    {"key_hash?", "string", "equal for all copies of a publish with an idempotency key"},
     {"body?", "string", "the body, if it is UTF-8"},
     {"body_base64?", "string", "the body, if it is not UTF-8"},
     {"whole_bytes?", "integer", "in the answer to GET /latest: the size of a body that was cut"},
@@ -67,6 +70,11 @@ static const struct api_field stream_position[] = {
 static const struct api_field latest_list[] = {
     {"messages", "Message[]", "of the topics that have one and may be read, in any order"},
     {"retained", "string[]", "those of their topics that have a retained message"},
+    {0},
+};
+
+static const struct api_field watch_mark[] = {
+    {"complete?", "boolean", "all present values have been sent; absent in a keep-alive"},
     {0},
 };
 
@@ -634,6 +642,7 @@ const struct api_schema api_schemas[] = {
     {"StreamPosition", stream_position},
     {"LatestList", latest_list},
     {"RetainedPage", retained_page},
+    {"WatchMark", watch_mark},
     {"PublishLine", publish_line},
     {"Receipt", receipt},
     {"Statistics", statistics},

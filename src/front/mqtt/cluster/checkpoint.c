@@ -386,13 +386,14 @@ mqtt_position_tick(struct mqtt_session *s, uint64_t limit)
     bool     follows = s->position.state == POSITION_FOLLOWS,
          stays       = s->position.state == POSITION_PINNED;
     bool is_new      = stays && lsn > s->position.lsn && mqtt_is_renewed_now(s, RENEW_TICKS);
-    if (stays && p->announced > 0 && lsn >= p->announced && lsn >= old && !s->is_handed_over) {
+    if (stays && p->announced > 0 && lsn >= p->announced && lsn >= old && !s->is_handed_over &&
+        !s->owed) {
         enter(s, POSITION_FOLLOWS);
         mem_free(s->position.cursor);
         s->position.cursor = NULL;
         vector_fini(&s->seen); /* see remember_sent() */
         mqtt_records_mark_outdated(s);
-    } else if (is_new || (follows && lsn < old)) {
+    } else if (is_new || (follows && (lsn < old || s->owed))) { /* the record names a debt */
         pin_at(s, lsn);
     } else if (follows && !s->has_record) { /* it connected while the cluster had no other broker */
         mqtt_records_update(s);

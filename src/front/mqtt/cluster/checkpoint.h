@@ -19,7 +19,7 @@
  * The states of a session are:
  *
  *     FOLLOWS -> DUE      the client disconnected, or lags by POSITION_LAG_TICKS seconds; or the
- *                         session was restored or taken over
+ *                         session was restored or taken over, or owes winners (owed.h)
  *     DUE     -> WRITTEN  the record with the cursor was published
  *     WRITTEN -> DUE      a full disk may have lost that record
  *     WRITTEN -> PINNED   the checkpoint can pass that record, which is itself a message in the

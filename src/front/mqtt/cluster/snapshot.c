@@ -19,6 +19,7 @@ mqtt_snapshot_head(const struct mqtt_session *s)
                  (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
                  (mqtt_is_lent(s) ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
                  (s->ownership.has_moved ? SESSION_MOVED : 0u) |
+                 (s->owed ? SESSION_OWES_WINNERS : 0u) |
                  (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u)};
 }
 

@@ -11,6 +11,7 @@
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/deliver/awaited.h"
 #include "front/mqtt/deliver/retained.h"
+#include "front/mqtt/owed.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
 
@@ -139,6 +140,7 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
         const struct found_record theirs = decode_record(r);
         s->is_forked |= (theirs.image.flags & SESSION_FORKED) != 0;
         s->has_outdated_record |= is_own;
+        mqtt_owed_on_image(s, theirs.image.flags);
         if (is_own)
             continue;
         rewind_to_other_session(s, &theirs);
@@ -198,6 +200,7 @@ settle_in(struct mqtt_session *s, const struct taken *taken)
     s->lsn     = server_lsn(s->server);
     s->ends_at = s->will_at = MONO_NEVER;
     mqtt_replica_on_arrival(s);
+    mqtt_retained_on_arrival(s);
     mqtt_position_rewrite(s);
     mqtt_save_now(s);
 }

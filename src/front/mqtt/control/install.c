@@ -2,14 +2,17 @@
 
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/output/sys.h"
+#include "front/mqtt/owed.h"
+#include "front/past.h"
 
 void
 mqtt_install_image(struct mqtt_session *s, const struct session_image *image)
 {
-    s->id                 = image->id;
-    s->expiry_s           = image->expiry_s;
-    s->has_no_local       = image->flags & SESSION_NO_LOCAL;
-    s->is_forked          = image->flags & SESSION_FORKED;
+    s->id           = image->id;
+    s->expiry_s     = image->expiry_s;
+    s->has_no_local = image->flags & SESSION_NO_LOCAL;
+    s->is_forked    = image->flags & SESSION_FORKED;
+    mqtt_owed_on_image(s, image->flags);
     s->is_dedup_inherited = image->flags & SESSION_DEDUP_INHERITED;
     s->dedup_stamp        = image->dedup_stamp;
     s->flights.id_last    = image->id_last;
@@ -48,6 +51,7 @@ mqtt_install_subscription(struct mqtt_session *s, const struct image_subscriptio
     w->refuses_retained       = from->flags & FILTER_REFUSES_RETAINED;
     w->id                     = from->id;
     w->lsn                    = from->lsn;
+    w->supplied_sent          = server_past(s->server).last_supplied;
     if (all == &s->subscriptions) {
         subscriptions_set_history(all, w, from->history);
         subscriptions_set_last(all, w, from->history_last);

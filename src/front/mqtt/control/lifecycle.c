@@ -11,6 +11,7 @@
 #include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/explain.h"
 #include "front/mqtt/output/sys.h"
+#include "front/mqtt/owed.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
 #include "front/mqtt/wills/will.h"
@@ -64,6 +65,7 @@ mqtt_session_free(struct mqtt_session *s)
     mqtt_dedup_forget_pending(s);
     mem_free(s->position.cursor);
     mqtt_retained_free(s->retained);
+    mqtt_owed_free(s);
     subscriptions_free(&s->subscriptions);
     subscriptions_free_lazy(&s->shared);
     subscriptions_free_lazy(&s->resend_filters);
@@ -279,6 +281,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     s->lsn     = mqtt_session_unsent_lsn(s);
     s->left_at = server_wall(conn_server(c));
     mqtt_retained_on_disconnect(s->retained);
+    mqtt_owed_end_read(s);
     mqtt_retained_end_resend(m);
     mqtt_history_on_disconnect(c, s);
     mqtt_hold(c, m); /* the output of this turn may confirm a change that is not saved */

@@ -30,6 +30,7 @@
 #include "front/mqtt/deliver/past.h"
 #include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/deliver/subscribe.h"
+#include "front/mqtt/deliver/winners.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/claim.h"
@@ -136,6 +137,7 @@ resend_flight(struct conn *c, struct mqtt_conn *m, struct sending s, struct flig
     s.id          = flight->id;
     s.qos         = flight->wants_pubrec ? 2 : 1;
     s.is_retained = flight->is_retained;
+    s.share       = flight->share;
     flight->lsn   = s.entry->lsn;
     flight->mark  = s.entry->mark;
     if (flight->share != 0)
@@ -272,7 +274,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     mqtt->counts.expired += is_wanted && !is_fresh;
     if (has_awaited)
         resend_awaited(c, m, &s, true);
-    return !is_skipped && !may_repeat && !is_past && !s.meta.expires;
+    return !is_skipped && !may_repeat && !is_past && !s.meta.expires && !e->is_outranked;
 }
 
 /* ---- the cache of encoded output ---- */
@@ -288,7 +290,8 @@ check_cache_eligibility(const struct mqtt_conn *m)
     struct cache_eligibility    a     = {.lsn = m->session->qos0_from_lsn, .is_known = true};
     bool as_published                 = table->count > 0 && table->at[0]->retain_as_published;
     a.format = m->version == MQTT_5 ? OUTPUT_MQTT_5 + as_published : OUTPUT_MQTT_3 + as_published;
-    if (table->count > CACHED_FILTERS_MAX || m->wants_id || m->wants_time || m->has_trails)
+    if (table->count > CACHED_FILTERS_MAX || m->wants_id || m->wants_time || m->wants_sender ||
+        m->has_trails)
         return a;
     for (uint32_t i = 0; i < table->count; i++) {
         const struct subscription *subscription = table->at[i];
@@ -314,6 +317,8 @@ deliver_from_cache(struct conn *c, struct mqtt_conn *m)
 {
     if (!m->cache.is_known)
         m->cache = check_cache_eligibility(m);
+    if (m->session->owed || (m->session->resumes_by_vector && !m->session->claim))
+        return false; /* owed.h has to see each message */
     if (!m->cache.is_eligible || m->is_resending || sub_lsn(m->sub) < m->cache.lsn ||
         !mqtt_absence_is_passed(&m->absence, conn_server(c), m->sub))
         return false;
@@ -329,6 +334,8 @@ deliver_from_cache(struct conn *c, struct mqtt_conn *m)
 static bool
 send_earlier_messages(struct conn *c, struct mqtt_conn *m)
 {
+    if (m->session->owed && !mqtt_winners_send(c, m))
+        return false;
     return mqtt_last_resolve(c, m) && mqtt_retained_send(c, m) && mqtt_history_send(c, m) &&
            mqtt_may_send(c, m);
 }
@@ -359,6 +366,8 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     }
     if (m->resubscribe)
         return;
+    if (m->session->owed)
+        mqtt_winners_request(c, m);
     /* The last pull has passed messages in flight that were deleted, so the loop has more to do. */
     if (m->resend->at && m->sub && m->quota > 0 && sub_lsn(m->sub) > m->resend->last)
         conn_again(c);

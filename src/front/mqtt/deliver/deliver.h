@@ -10,6 +10,7 @@
  *     2. retained messages for new subscriptions (retained.h)
  *     3. history for new subscriptions (history.h)
  *     4. new messages from the log
+ *     5. at the end of the log, the winners of outranked messages (winners.h)
  *
  * output/send.h writes each of these messages.
  *

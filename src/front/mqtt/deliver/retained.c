@@ -8,6 +8,7 @@
 #include "front/mqtt/deliver/deliver.h"
 #include "front/mqtt/deliver/history.h"
 #include "front/mqtt/deliver/past.h"
+#include "front/mqtt/deliver/winners.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
 #include "front/past.h"
@@ -38,6 +39,7 @@ struct retained_sender {
     /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn, and the
      * supplied ones (core/supplied.h) up to this position. */
     uint64_t past_lsn, last_supplied;
+    bool     sends_cleared; /* the client may hold values that have been cleared since */
 
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
@@ -165,6 +167,22 @@ mqtt_retained_request_skipped(struct mqtt_session *s)
 }
 
 void
+mqtt_retained_on_arrival(struct mqtt_session *s)
+{
+    const struct vector *heads   = server_visible_vector(s->server);
+    bool                 has_gap = false;
+    for (uint32_t i = 0; i < heads->count && !has_gap; i++) {
+        uint64_t stream = heads->at[i].stream;
+        has_gap =
+            server_has_removed(s->server, (struct mark){stream, vector_seq(&s->seen, stream) + 1});
+    }
+    for (uint32_t i = 0; has_gap && i < s->subscriptions.count; i++)
+        if (s->subscriptions.at[i]->supplied_sent > 0)
+            s->subscriptions.at[i]->supplied_sent = SUPPLIED_BEFORE;
+    mqtt_retained_request_skipped(s);
+}
+
+void
 mqtt_retained_on_disconnect(struct retained_sender *r)
 {
     if (!r)
@@ -209,6 +227,8 @@ next_subscription(struct retained_sender *r)
     struct past_view past = server_past(r->session->server);
     r->past_lsn           = past.phase == PAST_NONE ? past.last_lsn : 0;
     r->last_supplied      = past.last_supplied;
+    r->sends_cleared      = (r->session->owed && r->session->owed->scope == OWED_REPEATING) ||
+                       (subscription && subscription->supplied_sent > 0);
     return subscription;
 }
 
@@ -238,7 +258,7 @@ is_due_in_pass(const struct retained_sender *r, const struct subscription *subsc
         return is_in_pass;
     if (position == SUPPLIED_BEFORE)
         is_in_pass = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn;
-    return is_in_pass && mqtt_past_is_skipped(server, subscription, e);
+    return is_in_pass && e->body.n > 0 && mqtt_past_is_skipped(server, subscription, e);
 }
 
 /* Sends the rest of the current page.  Returns false if it has to wait, as for the client's window.
@@ -256,7 +276,8 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
             schedule_retry(r);
             return false;
         }
-        bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
+        bool is_settled = r->settled.count > 0 && e->live == 0 && position == SUPPLIED_BEFORE &&
+                          vector_has(&r->settled, e->mark);
         if (!is_due_in_pass(r, subscription, e, position) || is_settled ||
             server_is_deleted(conn_server(c), e))
             continue;
@@ -272,7 +293,7 @@ request_page(struct conn *c, struct retained_sender *r)
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
     r->serial       = ++mqtt_server_of(c)->retained_read_count;
     enum err e      = server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES,
-                                      STANDING_EARLY, r->serial);
+                                 r->sends_cleared ? STANDING_CLEARED : STANDING_EARLY, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);
@@ -335,8 +356,14 @@ void
 mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct page *page,
                       struct str next)
 {
-    struct mqtt_conn       *m = conn_state(c);
-    struct retained_sender *r = m->resend->retained;
+    struct mqtt_conn       *m    = conn_state(c);
+    struct retained_sender *r    = m->resend->retained;
+    const struct mqtt_owed *owed = m->session ? m->session->owed : NULL;
+    if (owed && owed->sought && ref == owed->serial) {
+        mqtt_winners_on_page(m, err, page);
+        conn_again(c);
+        return;
+    }
     if (!r && m->session)
         r = m->session->retained;
     if (!r || ref != r->serial)

@@ -47,6 +47,8 @@ void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
  * arrival of a skipped or supplied message sends that message.  A running pass is not restarted;
  * a further pass follows. */
 void mqtt_retained_request_skipped(struct mqtt_session *s);
+/* Schedules the supplied messages for a session from another broker that may have missed them. */
+void mqtt_retained_on_arrival(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
  * left, or if they have to follow the backlog (absence.h).  mqtt_deliver() calls this function, and

@@ -25,6 +25,7 @@
 #include "front/mqtt/trail.h"
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
+#include "front/sender.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -214,14 +215,17 @@ refuse_for_disk(struct conn *c, const struct mqtt_connect *k)
     return true;
 }
 
-/* Writes the headers of the will's message to mqtt_server.text.  Returns LIMIT if they are too
+/* Sets *headers to those of the will's message, in scratch memory.  Returns LIMIT if they are too
  * long. */
 static enum err
-write_will_headers(struct mqtt_server *mqtt, const struct mqtt_will *w)
+write_will_headers(struct conn *c, const struct mqtt_will *w, struct str *headers)
 {
+    struct mqtt_server    *mqtt = mqtt_server_of(c);
     const struct mqtt_meta meta = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
     buf_reset(&mqtt->text);
-    return headers_write(&mqtt->text, &meta);
+    enum err e = headers_write(&mqtt->text, &meta);
+    *headers   = sender_add(c, w->topic, buf_str(&mqtt->text));
+    return headers->n > HEADERS_BYTES_MAX ? ERR_LIMIT : e;
 }
 
 /* Refuses the CONNECT and returns true if the broker could never publish its will. */
@@ -242,7 +246,7 @@ refuse_for_will(struct conn *c, const struct mqtt_connect *k)
                  "the will has %zu bytes, but this broker accepts at most %zu (max-message); "
                  "shorten the will",
                  k->will.payload.n, f->message_bytes);
-    } else if (write_will_headers(mqtt_server_of(c), &k->will) != ERR_OK) {
+    } else if (write_will_headers(c, &k->will, &(struct str){0}) != ERR_OK) {
         snprintf(why, sizeof why,
                  "the properties of the will have %zu bytes, but a message can store only about "
                  "12 KiB; shorten them",
@@ -259,8 +263,7 @@ refuse_for_will(struct conn *c, const struct mqtt_connect *k)
 static struct stored_will *
 copy_will(struct conn *c, const struct mqtt_connect *k)
 {
-    struct mqtt_server     *mqtt = mqtt_server_of(c);
-    const struct mqtt_will *w    = &k->will;
+    const struct mqtt_will *w = &k->will;
     if (!k->has_will)
         return NULL;
     if (is_will_ignored(k)) {
@@ -273,10 +276,11 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
                             "choose another topic if the will matters");
         return NULL;
     }
-    CHECK(write_will_headers(mqtt, w) == ERR_OK);
+    struct str headers;
+    CHECK(write_will_headers(c, w, &headers) == ERR_OK);
     return mqtt_will_new(
         &(struct stored_will){.topic   = w->topic,
-                              .headers = buf_str(&mqtt->text),
+                              .headers = headers,
                               .body    = w->payload,
                               .user    = conn_sender(c),
                               .delay_s = property_number(w->properties, MQTT_WILL_DELAY, 0)});

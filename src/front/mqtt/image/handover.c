@@ -10,8 +10,8 @@
 
 enum {
     HANDOVER_FORMAT = 1,
-    HANDOVER_FLAGS =
-        SESSION_NO_LOCAL | SESSION_HAS_RECORD | SESSION_FORKED | SESSION_DEDUP_INHERITED,
+    HANDOVER_FLAGS  = SESSION_NO_LOCAL | SESSION_HAS_RECORD | SESSION_FORKED |
+                     SESSION_DEDUP_INHERITED | SESSION_OWES_WINNERS,
 };
 
 /* Writes the rest of the body, which begins with the two lists of filters. */

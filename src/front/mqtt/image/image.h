@@ -49,6 +49,7 @@ enum {
      * fetched back yet, or that lie beyond the session's position. */
     SESSION_SKIPS_REPEATS = 128,
     SESSION_SKIPS_QOS0    = 256,
+    SESSION_OWES_WINNERS  = 512, /* see front/mqtt/owed.h */
 };
 
 /* The flags of a subscription.  The lowest two bits are its QoS. */

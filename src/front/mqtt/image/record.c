@@ -57,6 +57,7 @@ image_put_record(struct buf *out, const struct session_image *image)
     if (image->flags & SESSION_MOVED)
         render_count(out, "stamp", image->stamp);
     put_flag(out, "forked", image->flags & SESSION_FORKED);
+    put_flag(out, "owes_winners", image->flags & SESSION_OWES_WINNERS);
     if (image->cursor.p) {
         put_plain(out, "cursor", image->cursor);
     } else {
@@ -84,9 +85,11 @@ image_get_record(const struct record *r, struct session_image *image)
     if ((by.p && !str_to_u64(by, &image->process)) || (stamp && !json_u64(stamp, &image->stamp)))
         return false;
     image->expiry_s = get_number(&m, "expiry");
-    image->flags    = get_flag(&m, "forked", SESSION_FORKED) | (stamp ? SESSION_MOVED : 0u);
-    image->cursor   = get_plain(&m, "cursor");
-    image->since    = get_plain(&m, "since");
+    image->flags    = get_flag(&m, "forked", SESSION_FORKED) |
+                   get_flag(&m, "owes_winners", SESSION_OWES_WINNERS) |
+                   (stamp ? SESSION_MOVED : 0u);
+    image->cursor = get_plain(&m, "cursor");
+    image->since  = get_plain(&m, "since");
     if (image->cursor.p) /* the client was away or lagging when the record was written */
         image->left_at = r->wall;
     return true;

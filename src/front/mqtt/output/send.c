@@ -9,9 +9,11 @@
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/output/draft.h"
 #include "front/mqtt/output/sys.h"
+#include "front/mqtt/owed.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/trail.h"
 #include "front/mqtt/wills/wills.h"
+#include "front/sender.h"
 
 #include <string.h>
 
@@ -56,9 +58,24 @@ mqtt_read_wanted_properties(struct mqtt_conn *m, struct str properties)
         while (str_next_item(&p.text, &word)) {
             m->wants_id |= str_eq(word, STR("id"));
             m->wants_time |= str_eq(word, STR("time"));
+            m->wants_sender |= str_eq(word, STR("sender"));
             m->has_trails |= str_eq(word, STR("bridge"));
         }
     }
+}
+
+/* Writes the publisher's properties, except any that pretends to be the sender, and the sender. */
+static void
+write_with_sender(struct mqtt_writer *writer, const struct sending *s)
+{
+    const struct str     name = STR("hearsay-sender"), sender = sender_find(s->entry->headers);
+    struct mqtt_property p;
+    for (struct str rest = s->meta.properties, from = rest; mqtt_property_next(&rest, &p);
+         from = rest)
+        if (p.id != MQTT_USER_PROPERTY || !str_eq(p.name, name))
+            CHECK(buf_add(writer->out, str_cut(from, 0, from.n - rest.n)) == ERR_OK);
+    if (sender.n > 0)
+        mqtt_put_user(writer, name, sender);
 }
 
 /* Encodes, into `to`, the properties that differ from one recipient to the next. */
@@ -91,6 +108,8 @@ write_own_properties(struct buf *to, const struct mqtt_conn *m, const struct sen
     }
     if (m->has_trails)
         trail_extend(to, m->session->server, s->entry, s->meta.properties);
+    else if (m->wants_sender)
+        write_with_sender(&writer, s);
     return buf_str(to);
 }
 
@@ -101,16 +120,17 @@ mqtt_write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     bool                 is_new = false;
     uint16_t             alias  = s->is_resend ? 0 : find_alias(m, s->entry->topic, &is_new);
     struct mqtt_outgoing sent   = {
-          .qos      = s->qos,
-          .dup      = s->is_resend || s->was_sent_elsewhere,
-          .retain   = s->is_retained || (s->meta.retain && s->match->retain_as_published),
+          .qos = s->qos,
+          .dup = s->is_resend || s->was_sent_elsewhere,
+          .retain =
+              (s->is_retained && !s->is_winner) || (s->meta.retain && s->match->retain_as_published),
           .id       = s->id,
           .topic    = alias != 0 && !is_new ? STR("") : s->entry->topic,
           .payload  = s->entry->body,
           .is_large = entry_is_large(s->entry),
     };
     if (m->version == MQTT_5) {
-        sent.properties = m->has_trails ? STR("") : s->meta.properties;
+        sent.properties = m->has_trails || m->wants_sender ? STR("") : s->meta.properties;
         sent.more       = write_own_properties(&mqtt->own_properties, m, s, alias);
     }
     /* Send the payload from shared memory, except with QoS 2, where the packet is held back until
@@ -133,6 +153,11 @@ mqtt_write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
                 c, m, &(struct large_body){sent.payload, s->entry->blob, .mark = s->entry->mark});
         mqtt->sys->traffic.bytes_sent += sent.is_large ? sent.payload.n : 0;
         mqtt->sys->traffic.publish_bytes_sent += sent.is_large ? sent.payload.n : 0;
+        if (s->meta.retain && s->share == 0 && s->group == 0 && !m->has_trails)
+            mqtt_owed_on_sent(m->session, s->entry,
+                              s->is_resend     ? SENT_AGAIN
+                              : s->is_retained ? SENT_FROM_STORE
+                                               : SENT_FROM_LOG);
         return true;
     }
     mqtt->counts.too_long++;

@@ -27,8 +27,8 @@ bool mqtt_may_send(const struct conn *c, const struct mqtt_conn *m);
  * mqtt_may_send() is true. */
 bool mqtt_is_ready_for_new(const struct conn *c);
 
-/* Sets m->wants_id and m->wants_time if the properties of a CONNECT or SUBSCRIBE have the user
- * property "with", and its list names "id" or "time".  Other words are ignored. */
+/* Sets m->wants_id and its like if the properties of a CONNECT or SUBSCRIBE have the user
+ * property "with", and its list names "id", "time" or "sender".  Other words are ignored. */
 void mqtt_read_wanted_properties(struct mqtt_conn *m, struct str properties);
 
 /* Sends the retained message `e` with the RETAIN flag set, using the QoS and Subscription
@@ -76,6 +76,7 @@ struct sending {
     uint16_t                 id;
     uint8_t                  qos;
     bool                     is_resend, is_retained, is_history, was_sent_elsewhere;
+    bool                     is_winner; /* with is_retained: see deliver/winners.h */
 };
 
 /* Writes the PUBLISH.  Returns false, and writes nothing, if the packet would exceed the client's

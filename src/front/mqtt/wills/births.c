@@ -10,6 +10,7 @@
 #include "front/mqtt/wills/will.h"
 #include "front/mqtt/wills/wills.h"
 #include "front/past.h"
+#include "front/sender.h"
 
 /* The packet id is left out of the copy, because the client may have reused it by the time the
  * broker publishes the birth again. */
@@ -29,10 +30,11 @@ keep_birth(struct mqtt_server *mqtt, struct mqtt_session *s, struct mqtt_meta me
     buf_reset(&mqtt->text);
     if (headers_write(&mqtt->text, &meta) != ERR_OK || mqtt->text.n + body.n > BIRTH_BYTES_MAX)
         return;
-    s->birth          = mem_new(sizeof *s->birth + mqtt->text.n + body.n);
-    uint8_t *text     = (uint8_t *)(s->birth + 1);
-    s->birth->headers = str_copy(&text, buf_str(&mqtt->text));
-    s->birth->body    = str_copy(&text, body);
+    const struct str headers = sender_add(s->conn, s->will->topic, buf_str(&mqtt->text));
+    s->birth                 = mem_new(sizeof *s->birth + headers.n + body.n);
+    uint8_t *text            = (uint8_t *)(s->birth + 1);
+    s->birth->headers        = str_copy(&text, headers);
+    s->birth->body           = str_copy(&text, body);
 }
 
 enum err

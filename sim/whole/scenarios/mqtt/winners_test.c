@@ -1,0 +1,191 @@
+/* After a partition, the last retained message that a subscriber gets is that of its broker. */
+#include "sim/whole/scenarios/kit.h"
+
+#define RETAIN "POST /topics/t\nHearsay-Retain: 1"
+
+static struct actor *
+watch_at(uint32_t broker, const char *client, const char *subscription)
+{
+    struct actor *a = connects(broker, "client=%s expiry=3600", client);
+    subscribes(a, "%s", subscription);
+    acknowledges(a, true);
+    return a;
+}
+
+/* Cuts A from B.  A accepts the winner, and B accepts two losers. */
+static void
+write_on_both_sides(const char *winner)
+{
+    world_run_for(2000);
+    net_isolate(1u << A);
+    expect_http(201, A, RETAIN "\nHearsay-Lamport: 100000", winner);
+    expect_http(201, B, RETAIN, "x");
+    expect_http(201, B, RETAIN, "y");
+    world_run_for(8000);
+}
+
+static void
+heal(void)
+{
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+}
+
+/* Broken if a subscriber keeps the loser, gets the winner too often, or gets it against its will.
+ */
+SCENARIO(the_winner_follows_the_losers_once)
+{
+    start_cluster(2);
+    struct actor *watcher[4];
+    for (int i = 0; i < 4; i++) /* the two with QoS 0 could share their output */
+        watcher[i] = watch_at(A, text_of("w%d", i), text_of("filter=# qos=%d", i % 3));
+    struct actor *refuser = watch_at(A, "refuser", "filter=t qos=1 retain_handling=2");
+    struct actor *member  = watch_at(A, "member", "filter=$share/s/t qos=1");
+    struct actor *other   = watch_at(B, "other", "filter=t qos=1");
+    write_on_both_sides("win");
+    heal();
+    for (int i = 0; i < 4; i++)
+        expect_text(payloads(watcher[i]), "win x y win");
+    expect_text(payloads(refuser), "win x y");
+    expect_text(payloads(member), "win x y");
+    expect_text(payloads(other), "x y win");
+    expect_text(stored(A, "t"), "win x y");
+}
+
+/* Broken if a backlog of ordinary changes causes a repeat, or a newer value does not cancel one. */
+SCENARIO(a_client_that_catches_up_gets_nothing_extra)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(A, "cache", "filter=t qos=1");
+    disconnects(a);
+    write_on_both_sides("win");
+    heal();
+    expect_http(201, A, RETAIN, "new");
+    expect_http(201, A, RETAIN, "newer");
+    reconnects(a, A, "present=1");
+    world_run_for(7000);
+    expect_text(payloads(a), "win x y new newer");
+}
+
+/* Returns a client that has got both losers, and whose window is closed.  The winner is empty. */
+static struct actor *
+stall_behind_losers(void)
+{
+    start_cluster(2);
+    struct actor *a = connects(A, "client=cache expiry=3600 receive_maximum=1");
+    subscribes(a, "filter=# qos=1");
+    write_on_both_sides("");
+    expect_http(201, B, "POST /topics/other", "z");
+    accepts(a, "topic=t payload=");
+    heal();
+    accepts(a, "payload=x");
+    accepts(a, "payload=y");
+    receives(a, "PUBLISH payload=z");
+    return a;
+}
+
+static void
+expect_clearing_at(struct actor *a, uint32_t broker)
+{
+    reconnects(a, broker, "present=1");
+    accepts(a, "payload=z");
+    accepts(a, "topic=t payload=");
+    receives_nothing(a, 3000);
+}
+
+/* Broken, like the next three, if the client keeps a value that the other side has cleared. */
+SCENARIO(a_clearing_is_owed_across_connections)
+{
+    expect_clearing_at(stall_behind_losers(), A);
+}
+
+SCENARIO(a_clearing_is_owed_across_a_restart)
+{
+    struct actor *a = stall_behind_losers();
+    stop_broker(A);
+    start_broker(A);
+    expect_clearing_at(a, A);
+}
+
+SCENARIO(a_clearing_is_owed_across_a_move)
+{
+    expect_clearing_at(stall_behind_losers(), B);
+}
+
+SCENARIO(a_clearing_is_owed_after_the_death_of_the_broker)
+{
+    struct actor *a = stall_behind_losers();
+    world_run_for(15000);
+    machine_kill(A);
+    expect_clearing_at(a, B);
+}
+
+/* Broken if the client keeps the loser, because B has no mark and skips the winner as delivered. */
+SCENARIO(a_session_moves_to_the_side_of_the_losers)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(A, "cache", "filter=t qos=1");
+    write_on_both_sides("win");
+    disconnects(a);
+    heal();
+    reconnects(a, B, "present=1");
+    world_run_for(2000);
+    expect_text(payloads(a), "win x y win");
+}
+
+/* Broken if a message with QoS 0 escapes the mark, or if the mark is not on the disk. */
+SCENARIO(concurrent_messages_with_qos_0_are_marked)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(A, "cache", "filter=t qos=0");
+    for (uint32_t i = 0; i < 4; i++)
+        status_of(http_begin(i % 2, "POST /topics/other?acks=0", "the stream has begun"));
+    net_delay(A, B, 300);
+    status_of(
+        http_begin(A, "POST /topics/t?acks=0\nHearsay-Retain: 1\nHearsay-Lamport: 1000", "win"));
+    status_of(http_begin(B, "POST /topics/t?acks=0\nHearsay-Retain: 1", "x"));
+    world_run_for(2000);
+    expect_text(payloads(a), "win x win");
+    stop_broker(A);
+    start_broker(A);
+    for (int i = 0; i < 2; i++) {
+        struct request *r =
+            expect_http(200, A, i ? "GET /topics/t?last=2" : "GET /topics/t?cursor=earliest", "");
+        expect_text(member_of(r, "messages.0.outranked"), "");
+        expect_text(member_of(r, "messages.1.outranked"), "true");
+    }
+}
+
+/* Broken if sensors at two brokers wear the disks, although none of their messages can lose. */
+SCENARIO(concurrent_messages_of_different_topics_stay_deferred)
+{
+    start_cluster(2);
+    struct actor *sensor[] = {connects(A, "client=a clean"), connects(B, "client=b clean")};
+    int64_t       before   = 0;
+    for (int i = 0; i < 200; i++) {
+        if (i == 100) /* the commits that a quiet broker saves are used up */
+            before = read_metric(A, "commit_groups_total");
+        sends(sensor[A], "PUBLISH topic=a payload=1 retain");
+        sends(sensor[B], "PUBLISH topic=b payload=1 retain");
+        world_run_for(30);
+    }
+    expect_that(read_metric(A, "commit_groups_total") - before <= 2);
+}
+
+/* Broken if a client keeps a value whose clearing has left the other side's log by retention. */
+SCENARIO(a_clearing_outlasts_the_log)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "15s");
+    start_cluster(2);
+    struct actor *a = watch_at(B, "cache", "filter=t qos=1");
+    write_on_both_sides("");
+    expect_http(201, A, "POST /topics/other", "z");
+    acknowledges(a, false);
+    expect_within(120000, (world_run_for(1000), is_text(stored(A, "other"), "")));
+    heal();
+    accepts(a, "topic=t payload=");
+}
+
+SCENARIOS_MAIN

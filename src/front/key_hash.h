@@ -1,0 +1,18 @@
+/* key_hash.h - lets a reader recognise the two copies of a publish that a partition may leave.
+ *
+ * Both copies have the same stored key (server/keys.h), which is a plain hash of the login and the
+ * client's key.  A reader who can guess that key could try out logins.  So readers get a hash of
+ * the stored key and the topic, which is keyed with a secret if the cluster has a key.  The hash is
+ * made for each delivery, so it also exists for messages that an older release has accepted. */
+#ifndef FRONT_KEY_HASH_H
+#define FRONT_KEY_HASH_H
+
+#include "base/hash.h"
+
+/* Sets the secret for the whole process, because connection threads render messages without a
+ * server.  All zeros mean that there is no secret. */
+void key_hash_set_secret(struct hash128 secret);
+/* Any thread may call this function. */
+struct hash128 key_hash_of(struct str stored_key, struct str topic);
+
+#endif

@@ -1,0 +1,145 @@
+#include "front/mqtt/owed.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/mem.h"
+#include "core/types/vector.h"
+
+enum { TOPIC_OVERHEAD_BYTES = 96 }; /* a struct owed_topic, and its slot in the map */
+
+static void
+wake_client(void *session)
+{
+    const struct mqtt_session *s = session;
+    if (s->conn)
+        conn_again(s->conn);
+}
+
+static struct mqtt_owed *
+begin_debt(struct mqtt_session *s)
+{
+    if (s->owed)
+        return s->owed;
+    s->owed  = mem_new(sizeof *s->owed);
+    *s->owed = (struct mqtt_owed){.began = server_now(s->server),
+                                  .timer = {.fire = wake_client, .ctx = s}};
+    list_init(&s->owed->outranked);
+    list_init(&s->owed->doubted);
+    server_add_announced(s->server, &s->owed->announced);
+    return s->owed;
+}
+
+static bool
+has_name(const void *topic, const void *name)
+{
+    return str_eq(((const struct owed_topic *)topic)->name, *(const struct str *)name);
+}
+
+/* Returns NULL beyond the limits. */
+static struct owed_topic *
+add_topic(struct mqtt_session *s, struct str name)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (s->owed->bytes >= OWED_SESSION_BYTES_MAX || mqtt->owed_bytes >= OWED_BYTES_MAX)
+        return NULL;
+    struct owed_topic *topic = mem_new(sizeof *topic + name.n);
+    uint8_t           *text  = (uint8_t *)(topic + 1);
+    topic->name              = str_copy(&text, name);
+    list_init(&topic->link);
+    map_add(&s->owed->by_name, hash64(name), topic);
+    s->owed->bytes += TOPIC_OVERHEAD_BYTES + name.n;
+    mqtt->owed_bytes += TOPIC_OVERHEAD_BYTES + name.n;
+    return topic;
+}
+
+void
+mqtt_owed_remove(struct mqtt_session *s, struct owed_topic *topic)
+{
+    if (s->owed->sought == topic)
+        mqtt_owed_end_read(s);
+    map_remove(&s->owed->by_name, hash64(topic->name), topic);
+    list_remove(&topic->link);
+    s->owed->bytes -= TOPIC_OVERHEAD_BYTES + topic->name.n;
+    server_mqtt(s->server)->owed_bytes -= TOPIC_OVERHEAD_BYTES + topic->name.n;
+    mem_free(topic);
+}
+
+uint64_t
+mqtt_owed_device(const struct entry *e)
+{
+    const struct str line = STR(MQTT_STATE_LINE);
+    return str_starts(e->headers, line) ? hash64(str_cut(e->headers, 0, line.n + DIGITS_HEX64)) : 0;
+}
+
+bool
+mqtt_owed_is_client_ahead(const struct mqtt_session *s)
+{
+    for (uint32_t i = 0; s->resumes_by_vector && i < s->seen.count; i++)
+        if (!server_has(s->server, s->seen.at[i]))
+            return true;
+    return false;
+}
+
+void
+mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_delivery delivery)
+{
+    bool is_doubted = s->resumes_by_vector && !s->claim && e->live == 0 &&
+                      e->lamport <= s->seen_stamp &&
+                      (delivery != SENT_FROM_STORE || mqtt_owed_is_client_ahead(s));
+    struct owed_topic *topic =
+        s->owed ? map_find(&s->owed->by_name, hash64(e->topic), has_name, &e->topic) : NULL;
+    if (topic && topic->is_outranked && delivery == SENT_AGAIN)
+        return; /* the client may drop the message as a duplicate */
+    if (!e->is_outranked && !is_doubted) {
+        if (topic)
+            mqtt_owed_remove(s, topic);
+        return;
+    }
+    struct mqtt_owed *owed = begin_debt(s);
+    owed->last_order       = s->flights.sent;
+    topic                  = topic ? topic : add_topic(s, e->topic);
+    if (topic) {
+        topic->sent         = e->mark;
+        topic->device       = mqtt_owed_device(e);
+        topic->is_outranked = e->is_outranked;
+        list_remove(&topic->link);
+        list_push_back(e->is_outranked ? &owed->outranked : &owed->doubted, &topic->link);
+    } else if (delivery != SENT_FROM_STORE) { /* or else each repeat would cause another */
+        owed->scope = OWED_ALL;
+    }
+}
+
+void
+mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags)
+{
+    if (flags & SESSION_OWES_WINNERS)
+        begin_debt(s)->scope = OWED_ALL;
+}
+
+void
+mqtt_owed_end_read(struct mqtt_session *s)
+{
+    if (!s->owed)
+        return;
+    blob_drop(s->owed->page);
+    s->owed->page   = NULL;
+    s->owed->sought = NULL;
+}
+
+void
+mqtt_owed_free(struct mqtt_session *s)
+{
+    struct mqtt_owed *owed = s->owed;
+    size_t            at   = 0;
+    if (!owed)
+        return;
+    mqtt_owed_end_read(s);
+    server_timer(s->server, &owed->timer, MONO_NEVER);
+    server_mqtt(s->server)->owed_bytes -= owed->bytes;
+    for (struct owed_topic *topic; (topic = map_next(&owed->by_name, &at));)
+        mem_free(topic);
+    map_fini(&owed->by_name);
+    vector_fini(&owed->announced);
+    mem_free(owed);
+    s->owed = NULL;
+}

@@ -1,0 +1,70 @@
+/* owed.h - the topics in which a client's last retained message may not be the winner.
+ *
+ * MQTT cannot mark a message as outranked (core/types/types_retained.h).  So the session notes the
+ * topic, and *owes* the client the winner, which deliver/winners.h sends.  A later message of the
+ * topic that wins settles the debt as well.
+ *
+ * A session that has moved skips the messages that it got at its former broker.  The winner may be
+ * among them, and lie after the loser in this log, so that the loser has no mark.  A retained
+ * message is therefore *doubted* if the session has seen a higher stamp elsewhere.  The client gets
+ * a further message only if the doubt proves true.
+ *
+ * The topics are in memory only.  Beyond the limits, and after a move or a restart, the session
+ * knows only that it owes something, and the client gets all its retained messages again. */
+#ifndef FRONT_MQTT_OWED_H
+#define FRONT_MQTT_OWED_H
+
+#include "front/mqtt/mqtt.h"
+
+enum { OWED_SESSION_BYTES_MAX = 2 << 20, OWED_BYTES_MAX = 16 << 20 };
+
+struct owed_topic {
+    struct list link;
+    struct str  name;   /* in the same allocation */
+    struct mark sent;   /* the last retained message that the client was sent */
+    uint64_t    device; /* mqtt_owed_device() of that message */
+    bool        is_outranked;
+};
+
+enum owed_scope {
+    OWED_LISTED,    /* only the listed topics */
+    OWED_ALL,       /* any topic */
+    OWED_REPEATING, /* deliver/retained.h is sending all topics, also the cleared ones */
+};
+
+/* A session has this struct only while it owes something. */
+struct mqtt_owed {
+    enum owed_scope scope;
+    struct map      by_name;
+    struct list     outranked, doubted;
+    size_t          bytes;
+    uint64_t        last_order; /* no flight with a higher `order` carries one of the messages */
+    struct vector   announced;  /* the heads of the peers when the debt began */
+    struct mono     began;
+
+    /* The other members belong to deliver/winners.c. */
+    struct owed_topic *sought; /* the topic whose winner is being read, or NULL */
+    uint64_t           serial; /* of that read */
+    struct page       *page;   /* its result, with one reference; NULL until it arrives */
+    struct loop_timer  timer;
+};
+
+/* How a message has reached the client: from the log or the store, or once more under its packet
+ * id. */
+enum owed_delivery { SENT_FROM_LOG, SENT_FROM_STORE, SENT_AGAIN };
+
+/* Call this for each retained message that the client is sent, except through a share or a group.
+ */
+void mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_delivery delivery);
+/* Call this with the flags of each image that becomes part of the session. */
+void mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags);
+/* Returns a number for the client whose birth or will the message is, or 0 if it is neither. */
+uint64_t mqtt_owed_device(const struct entry *e);
+/* Returns true if the client has seen messages elsewhere that this broker lacks. */
+bool mqtt_owed_is_client_ahead(const struct mqtt_session *s);
+void mqtt_owed_remove(struct mqtt_session *s, struct owed_topic *topic);
+/* These two accept a session that owes nothing. */
+void mqtt_owed_end_read(struct mqtt_session *s);
+void mqtt_owed_free(struct mqtt_session *s);
+
+#endif

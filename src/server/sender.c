@@ -1,0 +1,28 @@
+#include "front/sender.h"
+
+#include "core/topics/filter.h"
+#include "front/access.h"
+#include "front/render.h"
+#include "server/server_private.h"
+
+static bool
+wants_sender(const struct config_topics *topics, struct str topic)
+{
+    for (uint32_t i = topics->has_senders ? topics->count : 0; i-- > 0;)
+        if (filter_match(topics->rule[i].filter, topic))
+            return topics->rule[i].has_sender && !topic_is_internal(topic);
+    return false;
+}
+
+struct str
+sender_add(const struct conn *c, struct str topic, struct str headers)
+{
+    struct buf *out = &c->server->sender_headers;
+    if (!wants_sender(&c->server->config->topics, topic) || conn_is_anonymous(c) ||
+        conn_user(c).n == 0 || sender_find(headers).n > 0)
+        return headers;
+    buf_reset(out);
+    render(out, headers);
+    buf_sayf(out, SENDER_NAME ": %.*s\n", STR_ARG(conn_user(c)));
+    return buf_str(out);
+}
