@@ -79,6 +79,26 @@ groups:
     expr: increase(hearsay_connector_dead_total[5m]) > 0 or increase(hearsay_connector_removed_total[5m]) > 0
     labels: {severity: warning}
     annotations: {summary: "messages of the {{ $labels.kind }} {{ $labels.name }} became dead letters, or were removed unsent"}
+  - alert: HearsayJobsLost
+    expr: max without (instance) (increase(hearsay_group_removed_total[10m])) > 0
+    labels: {severity: critical}
+    annotations: {summary: "the work group {{ $labels.group }} has lost unfinished jobs"}
+  - alert: HearsayJobsNearRetention
+    expr: max without (instance) (hearsay_group_near_retention) > 0
+    labels: {severity: critical}
+    annotations: {summary: "the work group {{ $labels.group }} will soon lose jobs to retention"}
+  - alert: HearsayGroupAtLimit
+    expr: max without (instance) (hearsay_group_at_limit) > 0
+    labels: {severity: warning}
+    annotations: {summary: "the work group {{ $labels.group }} is at its limit of open jobs, and starts no others"}
+  - alert: HearsayJobsWait
+    expr: max without (instance) (hearsay_group_late) > 0
+    labels: {severity: warning}
+    annotations: {summary: "the work group {{ $labels.group }} has a job that is older than its alarm_after"}
+  - alert: HearsayNewDeadLetters
+    expr: max without (instance) (delta(hearsay_group_dead[10m])) > 0
+    labels: {severity: warning}
+    annotations: {summary: "the work group {{ $labels.group }} has new dead letters"}
   - alert: HearsaySessionsAlmostFull
     expr: hearsay_mqtt_sessions > 0.9 * hearsay_mqtt_sessions_limit
     labels: {severity: warning}

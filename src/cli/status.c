@@ -1,5 +1,6 @@
 #include "base/mem.h"
 #include "cli/cli.h"
+#include "cli/groups.h"
 #include "cli/print/colour.h"
 #include "cli/print/table.h"
 
@@ -44,7 +45,8 @@ static const struct command_line usage = {
                 "OLDEST: the age of the oldest of them.\n"
                 "SENT: messages that the target has acknowledged.\n"
                 "DEAD: messages that could not be delivered, and became dead letters.\n\n"
-                "With the engine jetstream, a third table has a row for each JetStream stream.\n"
+                "Work groups follow, as in 'hearsay groups'.\n\n"
+                "With the engine jetstream, a last table has a row for each JetStream stream.\n"
                 "STREAM, UP: its name, and whether it is available.\n"
                 "LEADER, SERVERS: the NATS server that leads it, and how many servers answer.\n"
                 "MESSAGES: how many messages it holds.",
@@ -394,6 +396,10 @@ show(struct hearsay *h, bool json, bool clear)
     table_print(view_items(view_get(&all, "members")), column, sizeof column / sizeof *column);
     putchar('\n');
     put_connectors(&all);
+    if (view_get(&all, "groups")) {
+        cli_print_groups(view_items(view_get(&all, "groups")));
+        putchar('\n');
+    }
     if (open_engine(&all, &engine)) {
         table_print(view_items(view_get(&engine, "streams")), stream_column,
                     sizeof stream_column / sizeof *stream_column);

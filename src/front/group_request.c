@@ -4,10 +4,12 @@
 #include "base/text.h"
 #include "base/when.h"
 #include "core/topics/filter.h"
+#include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/front.h"
+#include "front/group_report.h"
 #include "front/hook_group.h"
 #include "front/releases.h"
 #include "front/render.h"
@@ -40,6 +42,8 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
     [GROUP_IN_FLIGHT]   = "in_flight",
     [GROUP_MAX_DELIVER] = "max-deliver",
     [GROUP_PER_WORKER]  = "per_worker",
+    [GROUP_ALARM_DEAD]  = "alarm_dead",
+    [GROUP_ALARM_AFTER] = "alarm_after",
     [GROUP_ORDERED_BY]  = "ordered_by",
     [GROUP_LIMIT]       = "limit",
     [GROUP_WAIT]        = "wait",
@@ -193,8 +197,6 @@ void
 group_request_render_group(const struct group *g, struct buf *out)
 {
     const struct group_options *o = group_options_of(g);
-    const struct group_status  *s = group_status(g);
-    char                        time[WALL_TEXT_BYTES];
     render(out, STR("\"group\":"));
     render_text(out, group_name(g));
     render_filters(g, out);
@@ -207,15 +209,13 @@ group_request_render_group(const struct group *g, struct buf *out)
     render_count(out, "ordered_by", o->ordered_by);
     if (group_belongs_to_hook(g))
         render(out, STR(",\"hook\":true"));
-    if (!s->known)
-        return;
-    render_count(out, "backlog", s->backlog);
-    render_count(out, "leased", s->leased);
-    render_count(out, "wanted", s->waiting);
-    render_count(out, "dead", s->dead);
-    render_count(out, "removed", s->removed);
-    wall_text((struct wall){s->oldest_ms}, time);
-    render_string_or_null(out, "oldest", str_of(s->oldest_ms != 0 ? time : ""));
+    if (group_of_ledger(g))
+        render_string(out, "dead_letters_of", group_name(group_of_ledger(g)));
+    if (o->alarm_dead)
+        render(out, STR(",\"alarm_dead\":true"));
+    if (o->alarm_after_ms > 0)
+        render_count(out, "alarm_after_ms", o->alarm_after_ms);
+    group_report_figures(g, out);
 }
 
 void
@@ -256,6 +256,29 @@ read_options(const struct group_request *request, struct group_options *o, struc
         return refuse_parameter(w,
                                 "per_worker must be a number from 1 to 10000, or 0 for no limit");
     return true;
+}
+
+static bool
+read_alarms(const struct server *s, const struct group_request *request, struct group_options *o,
+            struct group_refusal *w)
+{
+    const struct group_options was  = *o;
+    const struct str           dead = request->given[GROUP_ALARM_DEAD],
+                     after          = request->given[GROUP_ALARM_AFTER];
+    if (dead.p) {
+        o->alarm_dead = str_eq(dead, STR("1")) || str_eq(dead, STR("true"));
+        if (!o->alarm_dead && !str_eq(dead, STR("0")) && !str_eq(dead, STR("false")))
+            return refuse_parameter(w, "alarm_dead must be 0 or 1");
+    }
+    if (str_eq(after, STR("0")))
+        o->alarm_after_ms = 0;
+    else if (after.p &&
+             (!text_to_ms(after, &o->alarm_after_ms) || o->alarm_after_ms > UINT64_C(365) * DAY_MS))
+        return refuse_parameter(w, "alarm_after must be a time up to 365d, or 0 for no alarm");
+    bool asks = o->alarm_dead > was.alarm_dead ||
+                (o->alarm_after_ms > 0 && o->alarm_after_ms != was.alarm_after_ms);
+    const char *older = asks ? server_find_older_member(s, RELEASE_0_5_0) : NULL;
+    return !older || set_refusal(w, 409, "older_broker", older);
 }
 
 static bool
@@ -358,7 +381,8 @@ options_are_equal(const struct group_options *a, const struct group_options *b)
 {
     return a->lease_ms == b->lease_ms && a->retry_ms == b->retry_ms && a->attempts == b->attempts &&
            a->in_flight == b->in_flight && a->ordered_by == b->ordered_by &&
-           a->per_worker == b->per_worker;
+           a->per_worker == b->per_worker && a->alarm_dead == b->alarm_dead &&
+           a->alarm_after_ms == b->alarm_after_ms;
 }
 
 static bool
@@ -405,6 +429,8 @@ read_definition(const struct conn *c, const struct group_request *request, const
             w, 409, "older_broker",
             "a broker of an older release is reachable, which does not know per_worker: "
             "upgrade it first");
+    if (!read_alarms(s, request, &made->options, w))
+        return false;
     return g || has_room_for_group(c, request->name, w);
 }
 
@@ -421,7 +447,7 @@ group_request_accepts(const struct server *s, struct str name, enum group_parame
     alone.given[p]          = value;
     made.options.ordered_by = g ? group_options_of(g)->ordered_by : 0;
     return read_options(&alone, &made.options, &w) && read_order(&alone, g, &made.options, &w) &&
-           read_start(s, &alone, &made, &w) &&
+           read_start(s, &alone, &made, &w) && read_alarms(s, &alone, &made.options, &w) &&
            (made.options.per_worker == 0 || server_may_limit_workers(s));
 }
 

@@ -28,6 +28,8 @@ enum group_parameter {
     GROUP_MAX_DELIVER, /* a synonym of GROUP_ATTEMPTS, as other products call it */
     GROUP_IN_FLIGHT,
     GROUP_PER_WORKER,
+    GROUP_ALARM_DEAD,
+    GROUP_ALARM_AFTER,
     GROUP_ORDERED_BY,
     GROUP_LIMIT,
     GROUP_WAIT,

@@ -112,6 +112,10 @@ bool server_group_awaits(const struct conn *c, const struct group *g);
  * has ended, but before the front could send the messages. */
 void server_group_return_unseen(struct conn *c, uint64_t group, struct mono since);
 
+/* Returns the topic of the job in a dead letter, as a slice of the letter, and appends the job's
+ * headers to `headers`. */
+struct str server_unwrap_dead_letter(const struct entry *letter, struct buf *headers);
+
 /* ---- asking the other brokers (server/dispatch/questions.h) ---- */
 
 enum { GROUP_WORKERS_SHOWN_MAX = 100, GROUP_BROKER_BYTES = HOST_BYTES_MAX + 8 };

@@ -121,11 +121,12 @@ struct log {
     /* The random number that identifies the stream in message ids and cursors; 0 until the first
      * successful poll. */
     uint64_t id;
-    uint64_t first, head;     /* the oldest seq that the log has, and the newest known */
-    uint64_t messages, bytes; /* the size of the log at the last poll */
-    uint64_t dedup_ms;        /* how long the stream remembers a Nats-Msg-Id */
-    char     leader[64];      /* the name of the leading server; empty if there is none */
-    uint32_t replicas, alive; /* the number of replicas, and how many respond */
+    uint64_t first, head;           /* the oldest seq that the log has, and the newest known */
+    uint64_t messages, bytes;       /* the size of the log at the last poll */
+    uint64_t age_ms_max, bytes_max; /* the stream's limits; 0: none */
+    uint64_t dedup_ms;              /* how long the stream remembers a Nats-Msg-Id */
+    char     leader[64];            /* the name of the leading server; empty if there is none */
+    uint32_t replicas, alive;       /* the number of replicas, and how many respond */
     /* Whether the log needs a kept stream, and whether that stream is known to exist with the right
      * settings. */
     bool     has_kept, is_kept_checked;

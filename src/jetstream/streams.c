@@ -347,6 +347,8 @@ compare_limits(struct log *l, const struct json_members *c, const struct json_me
                "stream edit'",
                l->name, (unsigned long long)age_ms, (unsigned long long)bytes);
     l->are_limits_logged = differ;
+    l->age_ms_max        = age_ms;
+    l->bytes_max         = bytes;
 }
 
 /* ---- polls and their replies ---- */

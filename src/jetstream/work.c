@@ -185,6 +185,18 @@ has_removed(const struct server *s, struct mark m)
     return !l || m.seq < l->first;
 }
 
+static uint64_t
+estimate_retention(const struct server *s, struct mark m, uint64_t lsn, uint64_t age_ms)
+{
+    const struct log *l       = js_find_log(s->jetstream, m.stream);
+    uint64_t          by_age  = l && l->age_ms_max > 0 ? 100 * age_ms / l->age_ms_max : 0;
+    uint64_t          by_size = 0;
+    (void)lsn;
+    if (l && l->bytes_max > 0 && m.seq >= l->first && m.seq <= l->head)
+        by_size = 100 * l->bytes / l->bytes_max * (l->head + 1 - m.seq) / (l->head + 1 - l->first);
+    return by_age > by_size ? by_age : by_size;
+}
+
 static const struct partners *
 list_partners(const struct server *s)
 {
@@ -192,22 +204,23 @@ list_partners(const struct server *s)
 }
 
 const struct services jetstream_services = {
-    .partners      = list_partners,
-    .knows_log_end = js_work_knows_heads,
-    .open_session  = open_session,
-    .cursor        = js_session_cursor,
-    .are_level     = are_level,
-    .fetch_open    = js_fetch_open,
-    .fetch_next    = js_fetch_next,
-    .fetch_close   = js_fetch_close,
-    .list_brokers  = list_brokers,
-    .frame_address = get_frame_address,
-    .send_frame    = js_send_frame,
-    .coordination  = get_coordination,
-    .find_process  = find_process,
-    .can_store     = can_store,
-    .has_record    = has_record,
-    .has_removed   = has_removed,
+    .partners          = list_partners,
+    .knows_log_end     = js_work_knows_heads,
+    .open_session      = open_session,
+    .cursor            = js_session_cursor,
+    .are_level         = are_level,
+    .fetch_open        = js_fetch_open,
+    .fetch_next        = js_fetch_next,
+    .fetch_close       = js_fetch_close,
+    .list_brokers      = list_brokers,
+    .frame_address     = get_frame_address,
+    .send_frame        = js_send_frame,
+    .coordination      = get_coordination,
+    .find_process      = find_process,
+    .can_store         = can_store,
+    .has_record        = has_record,
+    .has_removed       = has_removed,
+    .retention_percent = estimate_retention,
 };
 
 /* ---- events ---- */

@@ -108,6 +108,7 @@ function checkCluster() {
   const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),
+    ...(cluster.groups ?? []).filter(one => one.warnings).map(one => ({name: `The work group “${one.group}” needs attention`, detail: one.warnings[0].text, href: hashOf("groups", one.group)})),
     ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],
     ...cluster.statistics?.warning ? [{name: "The statistics need attention", detail: cluster.statistics.warning, href}] : [],
     ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);

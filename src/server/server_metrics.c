@@ -11,6 +11,7 @@
 #include "core/unstored.h"
 #include "front/connectors.h"
 #include "front/render.h"
+#include "server/dispatch/group_watch.h"
 #include "server/embedded/embedded.h"
 
 #define HEAD(name, type, help)                                                                     \
@@ -137,6 +138,7 @@ server_render_metrics(const struct server *s, struct buf *out)
         render_connector_metrics(s, out);
         render_connector_errors(s, out);
     }
+    group_watch_render_metrics(s, out);
     if (s->alarms.existing)
         render_alarm_metrics(s, out);
     if (s->engine->render_metrics)

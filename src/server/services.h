@@ -71,6 +71,11 @@ struct services {
     bool (*has_record)(const struct server *s, struct mark m);
     /* Implements server_has_removed() of front/take.h. */
     bool (*has_removed)(const struct server *s, struct mark m);
+    /* Returns how far a message has come towards the nearer of the limits on age and size; at 100,
+     * retention removes it.  The estimate takes all messages to be equally large.  `lsn` and
+     * `age_ms` are 0 if they are unknown. */
+    uint64_t (*retention_percent)(const struct server *s, struct mark m, uint64_t lsn,
+                                  uint64_t age_ms);
 
     /* These implement server_partners() and server_knows_log_end().  They are NULL for an engine
      * whose brokers each have a log of their own. */

@@ -5,6 +5,8 @@
 #include "base/text.h"
 #include "core/types/types_text.h"
 #include "front/connectors.h"
+#include "front/group_report.h"
+#include "front/groups.h"
 #include "io/tls.h"
 #include "server/config/disk_mark.h"
 #include "automation/health/heartbeat.h"
@@ -17,6 +19,8 @@
 
 #define BROKERS "$SYS/brokers/"
 #define SECTIONS "$SYS/sections/"
+/* The alarm of 0.4.0 watches only the two trees above, and may run for the whole cluster. */
+#define GROUPS SECTIONS "group/"
 #define CERTIFICATE_MS (14 * DAY_MS)
 
 enum {
@@ -27,6 +31,8 @@ enum {
 
     /* Fewer dead letters in a row are blamed on their messages, and not on the hook. */
     DEAD_STREAK_MIN = 3,
+    /* One further trouble stands for the other warnings of work groups. */
+    GROUP_TROUBLES_MAX = 50,
 
     NAME_BYTES     = HOST_BYTES_MAX + sizeof ":65535",
     SUBJECT_BYTES  = NAME_BYTES + 32,
@@ -235,6 +241,35 @@ check_sections(struct troubles *t, struct server *s, const struct cluster_view *
     buf_fini(&listed);
 }
 
+/* A trouble goes on while a new coordinator counts the group's figures. */
+static void
+check_groups(struct troubles *t, const struct server *s)
+{
+    char   name[GROUP_NAME_BYTES_MAX + 1], sentence[GROUP_SENTENCE_BYTES];
+    size_t at = 0, count = 0;
+    LIST_EACH(node, &t->faults)
+    {
+        count += str_starts(str_of(FAULT_OF(node)->subject), STR(GROUPS));
+    }
+    for (const struct group *g; (g = groups_next(server_groups(s), &at));)
+        for (enum group_warning w = 0; w < GROUP_WARNINGS; w++) {
+            if (group_has_figures(g) && !group_has_warning(g, w))
+                continue;
+            snprintf(name, sizeof name, "%.*s", STR_ARG(group_name(g)));
+            const struct subject subject = make_subject(GROUPS, name, group_warning_name[w]);
+            struct fault        *f       = find_fault(t, subject);
+            if (f) {
+                f->seen_s = t->now_s;
+            } else if (group_has_figures(g) && count++ < GROUP_TROUBLES_MAX) {
+                group_report_warning(g, w, sentence);
+                note_fault(t, subject, 0, "The work group %s.", sentence);
+            } else if (group_has_figures(g)) {
+                note_fault(t, (struct subject){GROUPS "others"}, 0,
+                           "Further work groups have warnings: see 'hearsay groups'.");
+            }
+        }
+}
+
 /* The alarm has to come while its state can still be stored. */
 static void
 check_disk(struct troubles *t, const struct server *s, const struct cluster_view *view)
@@ -300,7 +335,8 @@ open_troubles(const struct server *s, const struct cluster_member *self)
     return t;
 }
 
-/* The last broker has to go on with its heartbeat, so the troubles of others do not count. */
+/* The last broker has to go on with its heartbeat, so the troubles of others do not count.
+ * Neither do those of work groups, which are no fault of a broker. */
 static bool
 has_own_trouble(struct troubles *t)
 {
@@ -310,7 +346,7 @@ has_own_trouble(struct troubles *t)
         bool                is_of_other =
             str_starts(str_of(f->subject), STR(BROKERS)) &&
             !str_starts(str_of(f->subject), str_of(make_subject(BROKERS, t->self, "").text));
-        if (f->seen_s >= f->due_s && !is_of_other)
+        if (f->seen_s >= f->due_s && !is_of_other && !str_starts(str_of(f->subject), STR(GROUPS)))
             return true;
     }
     return false;
@@ -337,6 +373,7 @@ troubles_tick(struct server *s)
     check_layers(t, s);
     note_successes(t, s);
     check_sections(t, s, &view);
+    check_groups(t, s);
     list_troubles(t, &lines);
     if (s->engine == &engine_embedded)
         sections_put(s, SECTION_TROUBLES, hash64(str_of(t->self)),

@@ -173,7 +173,7 @@ find_obstacle(const struct hook *h, const struct group *g)
     return NULL;
 }
 
-/* The group's count is a sum over the reachable brokers, so it can also fall. */
+/* The group's count begins anew with each coordinator, so it can also fall. */
 static void
 count_removed(struct hook *h, const struct group *g)
 {

@@ -34,6 +34,7 @@ static const struct {
                           "timeout"},
     {"export", CONNECTION "topic, since, until, last, order, csv, line-protocol, force, quiet"},
     {"forget", CONNECTION},
+    {"groups", CONNECTION "json"},
     {"health", "host, port, ready, writable"},
     {"history", CONNECTION "topic, field, since, until, step, tz, with, list, chart, csv, columns, "
                            "json, early, timeout"},

@@ -10,9 +10,9 @@
  * SIGTERM, SIGINT and SIGHUP are blocked while a command runs, so a worker finishes its message
  * before it exits. */
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/limits.h"
 #include "cli/cli.h"
+#include "cli/groups.h"
 #include "cli/pubsub/error_tail.h"
 #include "cli/pubsub/execute.h"
 #include "cli/print/plain.h"
@@ -33,18 +33,16 @@
 #define TAKE_FORM "hold=1&grace=4s" /* the grace spans several EXTEND_MS */
 
 enum {
-    JOBS_MAX            = 64,
-    EXTEND_MS           = 1000,  /* longest interval between extensions of a lease */
-    FIRST_EXTEND_MS     = 30,    /* delay of the first extension; fast commands need none */
-    ANSWER_MS           = 45000, /* must exceed the 30 s for which a take waits */
-    RETRY_S             = 1,
-    REPORT_RETRIES      = 10, /* of a result, while no broker answers */
-    FORM_BYTES          = 4096,
-    GROUP_BYTES         = 128,
-    DEAD_GROUP_STEM_MAX = 59, /* longest group name to which ".dead" can be added */
-    META_MAX            = 64,
-    LINE_EXTRA_BYTES    = 512, /* room in a printed line, in addition to a topic */
-    EX_TEMP_FAIL        = 75,  /* EX_TEMPFAIL of sysexits.h */
+    JOBS_MAX         = 64,
+    EXTEND_MS        = 1000,  /* longest interval between extensions of a lease */
+    FIRST_EXTEND_MS  = 30,    /* delay of the first extension; fast commands need none */
+    ANSWER_MS        = 45000, /* must exceed the 30 s for which a take waits */
+    RETRY_S          = 1,
+    REPORT_RETRIES   = 10, /* of a result, while no broker answers */
+    FORM_BYTES       = 4096,
+    GROUP_BYTES      = 128,
+    LINE_EXTRA_BYTES = 512, /* room in a printed line, in addition to a topic */
+    EX_TEMP_FAIL     = 75,  /* EX_TEMPFAIL of sysexits.h */
 };
 
 static const struct option_row rows[] = {
@@ -253,43 +251,7 @@ process_message(const struct worker *w, const struct hearsay_message *m, const s
     buf_fini(&errors);
 }
 
-/* Publishes a dead letter to its group again, and marks the dead letter as done.  The "dead-" meta
- * entries, which describe the earlier failure, are left out. */
-static bool
-retry_dead_letter(const struct worker *w, const struct hearsay_message *m)
-{
-    const char         *group = options_text(w->options, "group"), *was = "";
-    char                topic[TOPIC_BYTES_MAX + GROUP_BYTES], form[64];
-    struct hearsay_pair meta[META_MAX];
-    size_t              count = 0;
-    struct str          answer;
-    for (size_t i = 0; i < m->meta_count && count < META_MAX; i++) {
-        if (strcmp(m->meta[i].name, "dead-topic") == 0)
-            was = m->meta[i].value;
-        if (strncmp(m->meta[i].name, "dead-", 5) != 0)
-            meta[count++] = m->meta[i];
-    }
-    snprintf(topic, sizeof topic, "$again/%s/%s", group, was);
-    snprintf(form, sizeof form, "id=%s", m->id);
-    const struct hearsay_publish p = {.topic      = topic,
-                                      .body       = m->body,
-                                      .body_bytes = m->body_bytes,
-                                      .type       = m->type,
-                                      .meta       = meta,
-                                      .meta_count = count};
-    struct hearsay_receipt       r;
-    enum hearsay_status          s = hearsay_publish(w->h, &p, &r);
-    if (s == HEARSAY_OK) {
-        print_line("%s is sent back", was);
-        s = post_to_group(w, "/done", form, &answer);
-    }
-    if (s != HEARSAY_OK)
-        cli_fail(NAME, w->h, s);
-    return s == HEARSAY_OK;
-}
-
-/* Handles the message in the answer to a take.  Returns false if the answer is malformed, or if a
- * dead letter could not be sent back, which has then been reported. */
+/* Handles the message in the answer to a take.  Returns false if the answer is malformed. */
 static bool
 handle_take_answer(const struct worker *w, struct str answer)
 {
@@ -304,9 +266,7 @@ handle_take_answer(const struct worker *w, struct str answer)
           ERR_OK);
     bool ok = page_start(&page, buf_str(&text), &why) == ERR_OK &&
               page_message(&page, &m, &why) == ERR_OK;
-    if (ok && options_flag(w->options, "retry-dead"))
-        ok = retry_dead_letter(w, &m);
-    else if (ok)
+    if (ok)
         process_message(w, &m, &page);
     buf_fini(&text);
     page_fini(&page);
@@ -348,29 +308,6 @@ run_take_loop(struct worker *w)
     }
 }
 
-/* Implements --retry-dead.  The dead letters are read through a work group of their own, so that
- * each is sent back only once. */
-static int
-retry_dead(struct worker *w)
-{
-    char                topic[GROUP_BYTES + 10];
-    struct str          answer;
-    enum hearsay_status s;
-    snprintf(topic, sizeof topic, "$dead/%s/#", w->group);
-    const char *name = options_text(w->options, "group");
-    if (strlen(name) <= DEAD_GROUP_STEM_MAX)
-        snprintf(w->group, sizeof w->group, "%s.dead", name);
-    else
-        snprintf(w->group, sizeof w->group, "%.42s.%016llx.dead", name,
-                 (unsigned long long)hash64(str_of(name)));
-    if (!make_group(w, topic, "earliest"))
-        return EXIT_REFUSED;
-    while ((s = post_to_group(w, "/take", "wait=2", &answer)) == HEARSAY_OK && answer.n > 2)
-        if (!handle_take_answer(w, answer))
-            return EXIT_ERROR;
-    return s == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, w->h, s);
-}
-
 /* ---- worker processes ---- */
 
 static int
@@ -388,7 +325,7 @@ run_worker(const struct options *o)
     int         code = EXIT_REFUSED;
     snprintf(start, sizeof start, order ? "latest&ordered_by=%s" : "latest", order);
     if (options_flag(o, "retry-dead"))
-        code = retry_dead(&w);
+        code = cli_retry_dead(w.h, NAME, w.group, true);
     else if (!topic || make_group(&w, topic, start))
         code = run_take_loop(&w);
     hearsay_close(w.h);

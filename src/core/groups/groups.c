@@ -2,7 +2,7 @@
  *
  * Brokers exchange five kinds of text, told apart by their first letter: a full report (r), a
  * report of changes (n), a grant (g), the status (s), and a request for a report (a).
- * groups_dispatcher.c describes the formats. */
+ * groups_dispatcher.c and groups_figures.c describe the formats. */
 #include "core/groups/groups.h"
 
 #include "base/nearest.h"
@@ -474,22 +474,6 @@ on_grant(struct groups *gs, struct str text)
     leases_on_grant(gs, text);
 }
 
-static void
-on_status(struct groups *gs, struct str text)
-{
-    uint64_t            id, oldest;
-    struct group_status s = {.known = 1, .arrived_at = gs->now};
-    while (group_parse_number(&text, &id) && group_parse_number(&text, &s.backlog) &&
-           group_parse_number(&text, &s.leased) && group_parse_number(&text, &s.waiting) &&
-           group_parse_number(&text, &s.dead) && group_parse_number(&text, &s.removed) &&
-           group_parse_number(&text, &oldest)) {
-        struct group *g = groups_peek(gs, id);
-        s.oldest_ms     = (int64_t)oldest;
-        if (g)
-            g->status = s;
-    }
-}
-
 void
 groups_on_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now)
 {
@@ -500,7 +484,7 @@ groups_on_frame(struct groups *gs, const struct addr *from, struct str text, str
     else if (str_starts(text, STR("g ")))
         on_grant(gs, rest);
     else if (str_starts(text, STR("s ")))
-        on_status(gs, rest);
+        figures_on_status(gs, rest);
     else if (str_starts(text, STR("a "))) /* a new dispatcher asks for a report */
         gs->has_news = gs->owes_full_report = true;
 }

@@ -72,6 +72,8 @@ struct group_options {
      * this module does not check that. */
     uint64_t ordered_by;
     uint64_t per_worker; /* most messages that one worker may hold; 0: no limit */
+    /* These ask for the warnings of groups_figures.h; 0: no warning. */
+    uint64_t alarm_dead, alarm_after_ms;
 };
 
 /* ---- the groups of a broker ---- */
@@ -177,15 +179,16 @@ uint64_t *group_ref(struct group *g);
 /* The figures of a group for the whole cluster.  The dispatcher sends them to all reachable brokers
  * once a second. */
 struct group_status {
-    uint64_t backlog; /* messages that are not done */
-    uint64_t leased;  /* messages that workers hold */
-    uint64_t waiting; /* further messages that workers are asking for */
-    /* The number of dead letters, and of messages lost to retention or expiry.  Each is the sum of
-     * the brokers' counts.  A broker keeps its counts only in memory, so the sums can fall when a
-     * broker restarts or becomes unreachable. */
-    uint64_t    dead, removed;
-    int64_t     oldest_ms; /* wall-clock publish time of the oldest open message; 0: none */
-    uint64_t    known;     /* 0: no status has arrived yet */
+    uint64_t backlog;     /* messages that are not done */
+    uint64_t leased;      /* messages that workers hold */
+    uint64_t waiting;     /* further messages that workers are asking for */
+    uint64_t retrying;    /* messages that wait for a further attempt */
+    uint64_t dead;        /* dead letters that nobody has retried */
+    uint64_t removed;     /* messages lost to retention, expiry or deletion */
+    uint64_t warnings;    /* see groups_figures.h */
+    bool     is_counting; /* the dispatcher is still reading the log, so figures may be too low */
+    int64_t  oldest_ms;   /* wall-clock publish time of the oldest open message; 0: none */
+    uint64_t known;       /* 0: no status has arrived yet */
     struct mono arrived_at;
 };
 /* Returns the status that this broker received last, borrowed from the group.  All fields are 0

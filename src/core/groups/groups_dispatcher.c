@@ -170,9 +170,11 @@ dispatcher_restart_reading(struct group *g)
     g->ref            = 0;
     g->unread_backlog = 0;
     g->is_counted     = false;
+    g->figures.tally  = (struct group_tally){0};
     LIST_EACH(in, &g->item)
     {
-        LIST_OF(in, struct group_item, all)->is_read = false;
+        struct group_item *it = LIST_OF(in, struct group_item, all);
+        it->is_read = it->is_missing = false;
     }
 }
 
@@ -180,6 +182,7 @@ static void
 begin_term(struct groups *gs, bool stays_leader)
 {
     size_t at = 0;
+    gs->are_letters_counted &= stays_leader;
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
         if (!is_free(&gs->member[i]))
             free_member(gs, i);
@@ -266,15 +269,20 @@ groups_is_informed_leader(const struct groups *gs)
  * messages that the workers no longer hold.  It need not list new leases, since the dispatcher
  * granted those itself. */
 
-/* Parses "FREE DEAD REMOVED COUNT" and returns COUNT, the number of marks that follow. */
+/* Parses "FREE DEAD REMOVED COUNT" and returns COUNT, the number of marks that follow.  An earlier
+ * dispatcher has counted the losses in a member's first report. */
 static uint64_t
-parse_counts(struct group_member_counts *counts, struct str *text)
+parse_counts(struct group *g, struct group_member_counts *counts, struct str *text)
 {
-    uint64_t free = 0, count = 0;
+    uint64_t free, dead, removed, count;
     group_parse_number(text, &free);
-    group_parse_number(text, &counts->dead);
-    group_parse_number(text, &counts->removed);
+    group_parse_number(text, &dead);
+    group_parse_number(text, &removed);
     group_parse_number(text, &count);
+    if (counts->is_known && removed > counts->removed)
+        g->figures.tally.removed += removed - counts->removed;
+    counts->removed  = removed;
+    counts->is_known = true;
     counts->capacity = (int64_t)(free < GROUP_OPEN_MAX ? free : GROUP_OPEN_MAX);
     return count;
 }
@@ -291,7 +299,7 @@ static void
 apply_ended_leases(const struct groups *gs, struct group *g, uint32_t member, struct str *text)
 {
     struct list *held  = &g->state[ITEM_HELD].items;
-    uint64_t     count = parse_counts(&g->counts[member], text);
+    uint64_t     count = parse_counts(g, &g->counts[member], text);
     struct mark  m;
     for (; count > 0 && group_parse_mark(text, &m); count--) {
         struct group_item *it = group_item(g, m);
@@ -311,7 +319,7 @@ static void
 apply_all_leases(struct groups *gs, struct group *g, uint32_t member, struct str *text)
 {
     struct group_member_counts *counts = &g->counts[member];
-    uint64_t                    count  = parse_counts(counts, text);
+    uint64_t                    count  = parse_counts(g, counts, text);
     struct mark                 m;
     g->round++;
     for (; count > 0 && group_parse_mark(text, &m); count--) {
@@ -567,66 +575,12 @@ wake_delayed(struct group *g)
     }
 }
 
-static int64_t
-oldest_open_ms(const struct group *g)
-{
-    int64_t oldest = 0;
-    LIST_EACH(in, &g->item)
-    {
-        const struct group_item *it = LIST_OF(in, struct group_item, all);
-        if (!it->done && it->published.ms != 0 && (oldest == 0 || it->published.ms < oldest))
-            oldest = it->published.ms;
-    }
-    return oldest;
-}
-
-/* A new dispatcher knows some messages, from records and reports, before it reads them.  Those are
- * either open or done, and must not count as unread as well. */
-static uint64_t
-count_backlog(const struct group *g)
-{
-    int64_t unread = g->unread_backlog;
-    LIST_EACH(in, &g->item)
-    {
-        const struct group_item *it = LIST_OF(in, struct group_item, all);
-        unread -= !it->is_read && !vector_has(&g->seen, it->mark);
-    }
-    return g->open + (uint64_t)(unread > 0 ? unread : 0);
-}
-
-/* The status has the form "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... ".  It leaves
- * out a hook whose backlog is not counted yet, because 0 would say that all is delivered.  The
- * groups of clients are always listed, because clients expect the figures at once. */
-static void
-render_status(struct groups *gs, struct buf *text)
-{
-    size_t at = 0;
-    buf_sayf(text, "s ");
-    for (struct group *g; (g = groups_next(gs, &at));) {
-        struct group_member_counts sum = {0};
-        if (group_is_of_hook(g) && !g->is_counted)
-            continue;
-        for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
-            sum.capacity += g->counts[i].capacity;
-            sum.dead += g->counts[i].dead;
-            sum.removed += g->counts[i].removed;
-        }
-        group_put_number(text, g->id);
-        group_put_number(text, count_backlog(g));
-        group_put_number(text, g->state[ITEM_HELD].count);
-        group_put_number(text, (uint64_t)(sum.capacity > 0 ? sum.capacity : 0));
-        group_put_number(text, sum.dead);
-        group_put_number(text, sum.removed);
-        group_put_number(text, (uint64_t)oldest_open_ms(g));
-    }
-}
-
 static void
 send_status(struct groups *gs)
 {
     struct buf text;
     buf_init(&text, 0);
-    render_status(gs, &text);
+    figures_render_status(gs, &text);
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
         if (!gs->member[i].is_reachable)
             continue;
@@ -716,26 +670,4 @@ group_on_message(struct group *g, struct mark m, struct wall published, struct s
         ordering_add(g, it, ordering_key_of_topic(topic, g->options.ordered_by));
     dispatcher_update_state(g, it);
     g->changes += g->options.ordered_by > 0; /* only ordered snapshots must list it */
-}
-
-void
-group_add_backlog(struct group *g, uint64_t messages)
-{
-    g->unread_backlog += (int64_t)messages;
-    g->is_counted = true;
-}
-
-void
-group_on_read_to_end(struct group *g)
-{
-    if (g->unread_backlog > 0) {
-        g->removed += (uint64_t)g->unread_backlog;
-        g->all->has_news = true;
-    }
-    g->unread_backlog = 0;
-    g->is_counted     = true;
-    /* If all open messages are blocked, retention has removed them before their keys were known.  A
-     * snapshot gives them keys: see ordering_assign_missing(). */
-    if (g->open == g->state[ITEM_BLOCKED].count)
-        g->changes += g->open;
 }

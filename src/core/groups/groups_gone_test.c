@@ -104,7 +104,7 @@ what_is_gone_is_not_dead(void **state)
     run(0);
     run(1000);
     run(1000);
-    assert_int_equal(group_status(group())->dead, 0);
+    assert_int_equal(group()->dead, 0);
     assert_int_equal(group_status(group())->removed, 2);
     assert_int_equal(group_status(group())->backlog, 0);
     groups_free(gs);

@@ -65,21 +65,12 @@ groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf
     group_put_number(body, user);
 }
 
-static bool
-read_group_id(struct str key, uint64_t *id)
-{
-    struct str rest = str_cut(key, sizeof GROUP_RECORDS - 1, key.n);
-    if (!str_eq(str_cut(rest, DIGITS_HEX64, rest.n), STR(OWNER_SUFFIX)))
-        return false;
-    return digits_read_hex64(rest.p, id);
-}
-
 void
 groups_read_owner(struct groups *gs, const struct record *r)
 {
     struct str body = r->body;
     uint64_t   id, generation, user;
-    if (!read_group_id(r->key, &id) || !group_parse_number(&body, &generation) ||
+    if (!group_parse_key(r->key, OWNER_SUFFIX, &id) || !group_parse_number(&body, &generation) ||
         !group_parse_number(&body, &user))
         return;
     struct group *g = groups_by_id(gs, id);

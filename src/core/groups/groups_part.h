@@ -19,11 +19,17 @@
  *   groups_workers.c     the table of workers, and their names
  *   groups_settings.c    the records of single options
  *   groups_restate.c     definitions that have to be published again
+ *   groups_figures.c     the figures and warnings that operators see
+ *   groups_letters.c     the count of dead letters
+ *   groups_alarms.c      the records of the options that ask for alarms
  *   groups_owner.c       the user who created each group */
 #ifndef CORE_GROUPS_GROUPS_PART_H
 #define CORE_GROUPS_GROUPS_PART_H
 
+#include "core/groups/groups_alarms.h"
 #include "core/groups/groups_awake.h"
+#include "core/groups/groups_figures.h"
+#include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
 #include "core/groups/groups_restate.h"
 #include "core/groups/groups_settings.h"
@@ -105,8 +111,9 @@ struct group_item {
 
     /* Used on the dispatcher. */
     enum group_item_state state;
-    bool                  is_read; /* the current reader has passed it to group_on_message() */
-    struct list           in;      /* in group.state[state].items */
+    bool                  is_read;    /* the current reader has passed it to group_on_message() */
+    bool                  is_missing; /* see groups_figures.h */
+    struct list           in;         /* in group.state[state].items */
     uint32_t              holders; /* bit mask of the members that hold it; several after a cut */
     uint32_t              member;  /* the member that was granted it last */
     uint64_t              serial;  /* number of that grant */
@@ -159,8 +166,9 @@ struct group_waiter {
 
 /* The figures for one group that a member has reported to the dispatcher. */
 struct group_member_counts {
-    int64_t  capacity;      /* further messages that the member can take */
-    uint64_t dead, removed; /* the member's group.dead and group.removed */
+    int64_t  capacity; /* further messages that the member can take */
+    uint64_t removed;  /* the member's group.removed */
+    bool     is_known;
 };
 
 struct group {
@@ -237,9 +245,13 @@ struct group {
     int64_t unread_backlog;
     bool    is_counted; /* the counting reader has found messages, or the end of the log */
 
-    struct group_status status;
+    struct group_status       status;
+    struct group_figures      figures;
+    struct group_letters      letters;
+    struct group_alarm_record alarms[GROUP_ALARMS];
     /* `dead` counts dead letters, and `removed` counts messages that were lost to retention or
-     * expiry.  Both are this broker's own counts since its start. */
+     * expiry.  Both are this broker's own counts since its start, for its reports.  Only
+     * dispatchers up to 0.4.0 use `dead`. */
     uint64_t dead, removed;
 };
 
@@ -309,6 +321,7 @@ struct groups {
     bool                leads;
     struct group_member member[GROUP_MEMBERS_MAX];
     struct mono         status_at;
+    bool                is_in_letter_pass, are_letters_counted;
 };
 
 /* Only the group of a hook has a longer lease (front/hook_group.h). */
@@ -360,6 +373,8 @@ group_put_number(struct buf *b, uint64_t n)
 /* Parses the number at the front of *s into *n, and advances *s past it and its blank.  If the next
  * word is not a number, skips the word, sets *n to 0 and returns false. */
 bool group_parse_number(struct str *s, uint64_t *n);
+/* Returns true, and sets *id, if the key is "group/ID" followed by `suffix`. */
+bool group_parse_key(struct str key, const char *suffix, uint64_t *id);
 /* The text of the stream id that was written last.  Most marks in a list have the same stream, so
  * the id is formatted only once.  Initialise the struct with zeros. */
 struct group_stream_cache {

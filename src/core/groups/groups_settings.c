@@ -60,6 +60,7 @@ settings_apply(struct group *g)
     for (uint32_t i = 0; i < GROUP_SETTINGS; i++)
         is_partial |= at[i].mark.stream == g->mark.stream && at[i].mark.seq + 1 == g->mark.seq;
     g->options = g->settings.defined;
+    group_alarms_apply(g);
     for (uint32_t i = 0; i < GROUP_RESTATED; i++)
         if (has_record(g, &at[i]) && (is_partial || at[i].lamport > g->lamport))
             memcpy((char *)&g->options + options[i].offset, &at[i].value, sizeof at[i].value);

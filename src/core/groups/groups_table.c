@@ -70,6 +70,14 @@ group_parse_number(struct str *s, uint64_t *n)
     return true;
 }
 
+bool
+group_parse_key(struct str key, const char *suffix, uint64_t *id)
+{
+    struct str rest = str_cut(key, sizeof GROUP_RECORDS - 1, key.n);
+    return str_eq(str_cut(rest, DIGITS_HEX64, rest.n), str_of(suffix)) &&
+           digits_read_hex64(rest.p, id);
+}
+
 void
 group_put_mark(struct buf *b, struct group_stream_cache *cache, struct mark m)
 {
@@ -470,7 +478,7 @@ note_outranked(struct group *g, uint64_t lamport)
 static void
 apply_definition(struct group *g, const struct record *r)
 {
-    struct parsed_definition d;
+    struct parsed_definition d = {0};
     if (!parse_definition(r->body, &d))
         return;
     uint64_t rank = 2 * d.generation + (d.exists != 0);
@@ -612,6 +620,8 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation)) {
         settings_on_record(gs, r);
         pause_on_record(gs, r);
+        group_alarms_on_record(gs, r);
+        figures_on_record(gs, r);
         return;
     }
     bool          was_known = groups_peek(gs, part[0]);
@@ -620,6 +630,8 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     bool          is_new    = !vector_has(&gs->heads, r->mark);
     (void)!vector_raise(&gs->heads, r->mark);
     g->stored += is_own;
+    if (r->lamport > g->figures.progress)
+        g->figures.progress = r->lamport;
     group_wake(g);
     if (generation > g->generation) {
         group_clear(g);
@@ -735,7 +747,7 @@ write_delta(const struct group *g, struct buf *body)
 static bool
 is_untouched(const struct group_item *it)
 {
-    return !it->done && it->attempts == 0;
+    return !it->done && it->attempts == 0 && !it->is_missing;
 }
 
 /* Lowers the snapshot's vector so that it ends before the untouched messages at the end of the

@@ -306,7 +306,7 @@ what_is_not_finished_comes_again(void **state)
     assert_int_equal(group_settle(group(2), first, &is_done, d->now), ERR_STALE);
     assert_int_equal(group_extend(group(2), first, 0, d->now), ERR_STALE);
     run(1000);
-    assert_int_equal(group_status(group(0))->dead, 1);
+    assert_int_equal(group(0)->dead + group(1)->dead + group(2)->dead, 1);
 }
 
 /* Broken if a message that a worker had finished came again, or was counted as dead twice, since
@@ -341,7 +341,7 @@ what_the_disk_lost_is_written_again(void **state)
     assert_int_equal(group_settle(group(1), (struct mark){8, 2}, &is_done, d->now), ERR_OK);
     run(1000);
     run(1000);
-    assert_int_equal(group_status(group(0))->dead, 1);
+    assert_int_equal(group(0)->dead + group(1)->dead + group(2)->dead, 1);
 }
 
 /* Broken if a message that fails again and again waited for longer than an hour. */

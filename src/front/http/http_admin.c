@@ -5,6 +5,7 @@
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/connectors.h"
+#include "front/group_report.h"
 #include "front/rates.h"
 #include "front/reload.h"
 #include "front/render.h"
@@ -186,6 +187,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     render_count(out, "retained", server_totals(s).retained);
     mqtt(out, s);
     server_render_connectors(s, out);
+    group_report_all(s, out);
     LAYERS_EACH (l, s, render_status)
         l->render_status(s, out);
     if (server_open_warning(s)) {

@@ -15,6 +15,7 @@
 #include "front/access.h"
 #include "front/group_request.h"
 #include "front/http/http_form.h"
+#include "front/http/http_retry.h"
 #include "front/render.h"
 
 enum {
@@ -64,6 +65,10 @@ static const struct http_param rows[] = {
         "in_flight", TEXT, "the most messages that all workers together have", .schema = "integer"),
     [GROUP_PER_WORKER] = HTTP_PARAM(
         "per_worker", TEXT, "the same for one connection; 0 means no limit", .schema = "integer"),
+    [GROUP_ALARM_DEAD]  = HTTP_PARAM("alarm_dead", TEXT,
+                                     "1 asks for an alarm about new dead letters", .schema = "0..1"),
+    [GROUP_ALARM_AFTER] = HTTP_PARAM("alarm_after", TEXT,
+                                     "asks for an alarm when a message has waited for this long"),
     [GROUP_ORDERED_BY] =
         HTTP_PARAM("ordered_by", TEXT, "how many levels of a topic form the ordering key",
                    .schema = "integer"),
@@ -135,7 +140,9 @@ read_json_settings(const struct server *s, struct str body, uint8_t *room, struc
         if (!value)
             continue;
         struct str text = value->raw, earlier = find_setting(a, p);
-        if (value->kind != JSON_KIND_NUMBER && !json_text(value, room, &text))
+        bool       flag;
+        if (value->kind != JSON_KIND_NUMBER &&
+            !(p == GROUP_ALARM_DEAD && json_bool(value, &flag)) && !json_text(value, room, &text))
             continue;
         room += value->raw.n;
         if (earlier.p) {
@@ -508,6 +515,10 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return retry_later(h);
     if (end == ask->param.n || group_request_is_change_verb(verb))
         return change_group(c, h, verb, &a);
+    if (str_eq(verb, STR("retry-dead"))) {
+        enum err e = http_retry_begin(c, h, a.name, &refusal);
+        return e == ERR_BUSY ? retry_later(h) : e == ERR_OK ? e : reply_refusal(c, h, &refusal);
+    }
     struct group *g = group_request_find(c, a.name, GROUP_TO_WORK, &refusal);
     if (!g)
         return reply_refusal(c, h, &refusal);
@@ -517,6 +528,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return settle_messages(c, h, &a, g, verb);
     http_reply_problem(
         c, h, 404, "not_found",
-        "a group knows the calls take, done, fail, later, extend, pause, resume and rewind");
+        "a group knows the calls take, done, fail, later, extend, pause, resume, rewind and "
+        "retry-dead");
     return ERR_OK;
 }

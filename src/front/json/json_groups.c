@@ -99,7 +99,8 @@ read_group_request(const struct json_members *m, struct buf *room, struct group_
         return "\"group\" must be the name of a group, in a string";
     for (int i = 0; i < GROUP_PARAMETERS; i++) {
         const struct json_value *v = json_given(m, str_of(group_parameter_name[i]));
-        if (v && i == GROUP_FINAL && (v->kind == JSON_KIND_TRUE || v->kind == JSON_KIND_FALSE))
+        if (v && (i == GROUP_FINAL || i == GROUP_ALARM_DEAD) &&
+            (v->kind == JSON_KIND_TRUE || v->kind == JSON_KIND_FALSE))
             request->given[i] = v->kind == JSON_KIND_TRUE ? STR("1") : STR("0");
         else if (v && !read_text(v, room, &request->given[i]))
             return "the options of work groups are strings or numbers";

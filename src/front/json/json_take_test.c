@@ -98,9 +98,10 @@ NOTHING(server_group_set_grace, UNUSED struct conn *c, UNUSED uint64_t ms)
 /* ---- work groups: one that has whatever name is asked for ---- */
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
-    "topic",     "start",       "lease",      "retry", "attempts", "max-deliver",
-    "in_flight", "per_worker",  "ordered_by", "limit", "wait",     "delay",
-    "attempt",   "lease_token", "reason",     "final", "grace",
+    "topic",       "start",     "lease",      "retry",      "attempts",
+    "max-deliver", "in_flight", "per_worker", "alarm_dead", "alarm_after",
+    "ordered_by",  "limit",     "wait",       "delay",      "attempt",
+    "lease_token", "reason",    "final",      "grace",
 };
 
 static max_align_t some_group;

@@ -2,12 +2,15 @@
  *
  * The dead letter goes to the topic $dead/NAME/TOPIC. Its headers tell an operator the original
  * topic and id, the reason, and the number of attempts. */
+#include "core/groups/groups_letters.h"
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
 #include "core/types/types_text.h"
 #include "server/copied_headers.h"
 #include "server/dispatch/dispatch.h"
+
+#define TOPIC_HEADER "meta-dead-topic: "
 
 /* A dead letter neither expires nor is retained.  Anybody who may read a topic can cause one, and
  * must not be able to store messages that retention never removes. */
@@ -39,8 +42,8 @@ dispatch_publish_dead_letter(struct server *s, struct str name, const struct ent
     copy_headers(&headers, e->headers);
     size_t own = headers.n;
     buf_sayf(&headers,
-             "meta-dead-topic: %.*s\nmeta-dead-id: %s\nmeta-dead-reason: %s\n"
-             "meta-dead-attempts: %u\n",
+             TOPIC_HEADER "%.*s\nmeta-dead-id: %s\nmeta-dead-reason: %s\n"
+                          "meta-dead-attempts: %u\n",
              STR_ARG(e->topic), id, reason, attempt);
     struct publish_args args = {
         .topic = buf_str(&topic), .headers = buf_str(&headers), .body = e->body, .keep = true};
@@ -55,4 +58,26 @@ dispatch_publish_dead_letter(struct server *s, struct str name, const struct ent
     buf_fini(&topic);
     buf_fini(&headers);
     return err;
+}
+
+/* The job may have had such lines itself, so only those from the last TOPIC_HEADER on are dropped.
+ */
+struct str
+server_unwrap_dead_letter(const struct entry *letter, struct buf *headers)
+{
+    struct str topic = str_cut(letter->topic, sizeof DEAD_TOPICS - 1, letter->topic.n);
+    struct str added = STR(""), named = STR("");
+    struct buf job = {0};
+    for (struct str rest = letter->headers; rest.n > 0; str_take_until(&rest, '\n'))
+        if (str_starts(rest, STR(TOPIC_HEADER))) {
+            added = rest;
+            named = str_cut(rest, sizeof TOPIC_HEADER - 1, str_index(rest, '\n'));
+        }
+    copied_headers_write(&job, str_cut(letter->headers, 0, letter->headers.n - added.n),
+                         STR(AGAIN_TOPIC_HEADER));
+    copied_headers_write(&job, added, STR("meta-dead-"));
+    copy_headers(headers, buf_str(&job));
+    buf_fini(&job);
+    str_take_until(&topic, '/');
+    return topic.n > 0 || topic_problem(named) ? topic : named;
 }

@@ -13,6 +13,8 @@
 #include "core/log/batch.h"
 #include "core/topics/filter.h"
 #include "core/groups/groups_awake.h"
+#include "core/groups/groups_figures.h"
+#include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
@@ -34,8 +36,6 @@ enum {
     GRANT_TIMEOUT_MS = 60000,
     AGAIN_BYTES      = GROUP_NAME_BYTES_MAX + 12,
 };
-/* marks a session's ref as a reader's; no pool handle has this bit */
-#define READER_REF (UINT64_C(1) << 63)
 
 struct groups *
 server_groups(const struct server *s)
@@ -80,6 +80,7 @@ on_tick(void *ctx)
 void
 dispatch_clear_caches(struct server *s)
 {
+    audit_on_deletion(s);
     LIST_EACH(at, &s->dispatch.groups->own_workers)
     {
         const struct own_worker *w = LIST_OF(at, struct own_worker, link);
@@ -198,6 +199,7 @@ reader_end(struct server *s, struct reader *r)
     list_remove(&r->awake);
     mem_free(r->wanted);
     recent_clear(&r->recent);
+    vector_fini(&r->firsts);
     pool_give(&s->dispatch.groups->readers, r);
     if (session != 0)
         s->engine->unsubscribe(s, session);
@@ -224,6 +226,7 @@ dispatch_close(struct server *s)
     LIST_EACH(at, &s->dispatch.groups->all)
     {
         mem_free(LIST_OF(at, struct reader, in)->wanted);
+        vector_fini(&LIST_OF(at, struct reader, in)->firsts);
         recent_clear(&LIST_OF(at, struct reader, in)->recent);
     }
     pool_fini(&s->dispatch.groups->readers);
@@ -248,8 +251,15 @@ reader_restore_topic(const struct group *g, struct entry *e)
         return;
     struct str again = again_topic(g, text);
     again.n--;
-    if (str_starts(e->topic, again))
+    if (str_starts(e->topic, again)) {
         e->topic = str_cut(e->topic, again.n, e->topic.n);
+    } else if (str_eq(e->topic, str_cut(again, 0, again.n - 1))) {
+        for (struct str rest = e->headers; rest.n > 0;) {
+            struct str line = str_take_until(&rest, '\n');
+            if (str_starts(line, STR(AGAIN_TOPIC_HEADER)))
+                e->topic = str_cut(line, sizeof AGAIN_TOPIC_HEADER - 1, line.n);
+        }
+    }
 }
 
 bool
@@ -288,16 +298,17 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
     struct str          filter[FILTERS_MAX + 1];
     uint32_t            count = group_split_filter(g, filter);
     filter[count++]           = again_topic(g, text);
-    struct own_session wanted = {.args        = {.filter       = filter,
-                                                 .filter_count = count,
-                                                 .is_early     = group_belongs_to_hook(g),
-                                                 .from         = FROM_CURSOR,
-                                                 .cursor       = *from,
-                                                 .cursor_stamp = server_stamp(s),
-                                                 .ignores_gaps = true},
-                                 .ref         = READER_REF | pool_handle(r),
-                                 .lsn_hint    = lsn,
-                                 .only_counts = r->kind == READER_BACKLOG};
+    struct own_session wanted = {.args     = {.filter       = filter,
+                                              .filter_count = count,
+                                              .is_early     = group_belongs_to_hook(g),
+                                              .from         = FROM_CURSOR,
+                                              .cursor       = *from,
+                                              .cursor_stamp = server_stamp(s),
+                                              .ignores_gaps = true},
+                                 .ref      = READER_REF | pool_handle(r),
+                                 .lsn_hint = lsn,
+                                 .only_counts =
+                                     r->kind == READER_BACKLOG || r->kind == READER_RECOUNT};
     if (from->count == 0) {
         wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         wanted.args.since = since;
@@ -368,16 +379,31 @@ reader_of_group(const struct server *s, struct group *g)
     return pool_find(&s->dispatch.groups->readers, *group_ref(g));
 }
 
-/* Returns whether the entry is a stored message of the group. A message from $again/ must match the
- * group's filter with its original topic, because the creator of the group is only known to have
- * the right to read that filter. */
-static bool
-belongs_to_group(const struct group *g, struct entry *e)
+/* A message from $again/ must match the group's filter with its original topic, because the creator
+ * of the group is only known to have the right to read that filter. */
+bool
+reader_is_job(const struct group *g, struct entry *e)
 {
     bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it already */
     reader_restore_topic(g, e);
     return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
            (is_plain || reader_wants_topic(g, e->topic));
+}
+
+void
+reader_note_first(struct reader *r, struct mark m)
+{
+    if (vector_seq(&r->firsts, m.stream) == 0)
+        (void)!vector_raise(&r->firsts, m);
+}
+
+uint64_t
+reader_count_jobs(struct reader *r, const struct group *g, struct entry *e)
+{
+    uint64_t count = reader_is_job(g, e) + (e->live == 0 ? e->lost : 0); /* see `only_counts` */
+    if (count > 0)
+        reader_note_first(r, e->mark);
+    return count;
 }
 
 static void
@@ -388,14 +414,13 @@ read_group(struct server *s, struct reader *r, struct group *g)
     if (r->kind == READER_BACKLOG)
         wanted = PULLS_MAX;
     while (wanted > 0 && reader_pull(s, r, &e)) {
-        /* `lost` is a count of messages here */
-        if (r->kind == READER_BACKLOG && e.live == 0 && e.lost > 0)
-            group_add_backlog(g, e.lost);
-        if (!belongs_to_group(g, &e))
+        uint64_t jobs =
+            r->kind == READER_BACKLOG ? reader_count_jobs(r, g, &e) : reader_is_job(g, &e);
+        if (jobs == 0)
             continue;
         wanted--;
         if (r->kind == READER_BACKLOG) {
-            group_add_backlog(g, 1);
+            group_add_backlog(g, jobs);
             continue;
         }
         if (!entry_is_expired(&e, s->wall)) { /* an expired one counts as removed */
@@ -412,11 +437,15 @@ read_group(struct server *s, struct reader *r, struct group *g)
     if (wanted == 0)
         s->engine->stall(s, r->session);
     const struct reader *reader = reader_of_group(s, g);
-    const struct reader *counter =
+    struct reader       *counter =
         reader ? pool_find(&s->dispatch.groups->readers, reader->worker) : NULL;
+    if (r == counter && r->is_at_end)
+        group_on_counted(g);
     if (reader && counter && reader->is_at_end && counter->is_at_end &&
-        server_services(s)->are_level(s, reader->session, counter->session))
+        server_services(s)->are_level(s, reader->session, counter->session)) {
         group_on_read_to_end(g);
+        vector_reset(&counter->firsts);
+    }
 }
 
 /* Opens a reader at the start of the group. Returns NULL if there are too many readers or
@@ -532,9 +561,9 @@ run_readers(struct server *s, bool counts)
     LIST_EACH(at, &s->dispatch.groups->awake)
     {
         struct reader *r = LIST_OF(at, struct reader, awake);
-        struct group  *g = groups_by_id(server_groups(s), r->group);
-        if ((r->kind == READER_BACKLOG) != counts)
+        if ((r->kind == READER_BACKLOG) != counts || reader_is_of_audit(r))
             continue;
+        struct group *g = groups_by_id(server_groups(s), r->group);
         if (r->kind == READER_GRANT || r->kind == READER_DEAD_LETTER) {
             grant_read(s, r);
         } else if (is_current_reader(s, r, g)) {
@@ -558,6 +587,9 @@ end_stale_readers(struct server *s, bool is_relieved)
         struct reader *r = LIST_OF(at, struct reader, in);
         if (r->kind == READER_DISPATCH || r->kind == READER_BACKLOG) {
             if (!is_current_reader(s, r, groups_by_id(server_groups(s), r->group)))
+                reader_end(s, r);
+        } else if (reader_is_of_audit(r)) {
+            if (!audit_needs_reader(s, r))
                 reader_end(s, r);
         } else if (mono_reached(server_now(s), r->until) ||
                    (is_relieved && r->kind == READER_GRANT)) {
@@ -637,6 +669,7 @@ dispatch_turn(struct server *s)
             dispatch_write_records(s, g);
     }
     run_readers(s, true); /* the backlog is counted last: workers come first */
+    audit_turn(s);
     groups_let_sleep(h->groups);
     h->has_work = h->has_work || round == ROUNDS_MAX;
     delays_turn(s, groups_is_informed_leader(h->groups) && !is_passive && !is_relieved &&

@@ -1,7 +1,7 @@
 /* dispatch_private.h - the server's state for work groups, including their readers of the log.
  *
  * A reader reads the log for a work group. It uses a session, like a subscription, but has
- * no connection. There are four kinds:
+ * no connection. audit.h describes three of the kinds, and these are the others:
  *
  *     DISPATCH      at the coordinator: reads the messages that are to be granted next
  *     BACKLOG       at the coordinator: runs ahead and counts the group's messages
@@ -14,6 +14,7 @@
 #ifndef SERVER_DISPATCH_DISPATCH_PRIVATE_H
 #define SERVER_DISPATCH_DISPATCH_PRIVATE_H
 
+#include "server/dispatch/audit.h"
 #include "server/dispatch/recent.h"
 #include "server/dispatch/dispatch.h"
 #include "server/dispatch/leftovers.h"
@@ -21,7 +22,18 @@
 #include "server/dispatch/questions.h"
 #include "server/dispatch/workers.h"
 
-enum reader_kind { READER_DISPATCH, READER_BACKLOG, READER_GRANT, READER_DEAD_LETTER };
+enum reader_kind {
+    READER_DISPATCH,
+    READER_BACKLOG,
+    READER_GRANT,
+    READER_DEAD_LETTER,
+    READER_PROBE,
+    READER_RECOUNT,
+    READER_LETTERS,
+};
+
+/* marks a session's ref as a reader's; no pool handle has this bit */
+#define READER_REF (UINT64_C(1) << 63)
 
 /* A message that a GRANT or DEAD_LETTER reader has to fetch. */
 struct granted_msg {
@@ -51,7 +63,17 @@ struct reader {
     /* DEAD_LETTER: the number of the dead letter among the server's own publishes, while the reader
      * waits for its outcome; otherwise 0. */
     uint64_t dead_number;
+
+    struct audit_pace pace; /* DISPATCH */
+    struct vector firsts; /* BACKLOG, RECOUNT, LETTERS: the first counted message of each stream */
+    uint64_t      found;  /* RECOUNT: the jobs so far */
 };
+
+static inline bool
+reader_is_of_audit(const struct reader *r)
+{
+    return r->kind >= READER_PROBE;
+}
 
 /* The definitions that group_starts.c has published, by their numbers among the server's own
  * publishes. */
@@ -77,6 +99,7 @@ struct dispatch {
     struct list       own_workers;
     struct questions  questions;
     struct leftovers  leftovers;
+    struct audits     audits;
     struct loop_timer restate_timer;
     uint64_t          restated; /* number of the last restated definition among the own publishes */
     size_t            recent_bytes; /* bytes in the `recent` caches of all readers */
@@ -128,6 +151,12 @@ bool reader_pull(struct server *s, struct reader *r, struct entry *e);
 void reader_restore_topic(const struct group *g, struct entry *e);
 /* Returns true if one of the group's filters matches the topic. */
 bool reader_wants_topic(const struct group *g, struct str topic);
+/* Returns whether the entry is a stored message of the group, and restores its topic. */
+bool reader_is_job(const struct group *g, struct entry *e);
+/* Returns the number of jobs for which an entry of a counting reader stands. */
+uint64_t reader_count_jobs(struct reader *r, const struct group *g, struct entry *e);
+/* Adds the mark to r->firsts, unless that has one of its stream. */
+void reader_note_first(struct reader *r, struct mark m);
 
 /* ---- dispatch_stop.c ---- */
 

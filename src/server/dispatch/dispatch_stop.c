@@ -46,6 +46,7 @@ dispatch_hand_over(void *server)
     size_t         at      = 0;
     bool           is_done = true;
     delays_turn(s, false); /* publishes the deletions that the log was too busy for */
+    audit_hand_over(s);
     groups_hand_over(server_groups(s), lease_limit_ms, s, server_now(s));
     for (struct group *g; (g = groups_next(server_groups(s), &at));) {
         dispatch_write_records(s, g);

@@ -4,6 +4,8 @@
  * its owner, its pause, and which messages are finished. */
 #include "base/digits.h"
 #include "base/hash.h"
+#include "core/groups/groups_alarms.h"
+#include "core/groups/groups_figures.h"
 #include "core/groups/groups_owner.h"
 #include "core/groups/groups_pause.h"
 #include "core/groups/groups_restate.h"
@@ -172,6 +174,25 @@ write_settings(struct server *s, const struct group_definition *made)
     return e;
 }
 
+/* Writes the options that ask for alarms.  When the group ends, its figures are deleted, too. */
+static enum err
+write_alarms(struct server *s, const struct group_definition *made)
+{
+    const struct group *g = groups_find(server_groups(s), made->name);
+    enum err            e = ERR_OK;
+    for (enum group_alarm i = 0; i <= GROUP_ALARMS && e == ERR_OK; i++) {
+        struct buf headers = {0}, body = {0};
+        if (i < GROUP_ALARMS ? groups_write_alarm(server_groups(s), made, i, &headers, &body)
+                             : g && made->ends && group_erase_figures(g, &headers)) {
+            const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
+            e                              = server_publish_own(s, &args);
+        }
+        buf_fini(&headers);
+        buf_fini(&body);
+    }
+    return e;
+}
+
 /* Here and below, `c` gets the answer, unless it is NULL. */
 static enum err
 write_pause(struct server *s, struct conn *c, const struct group *g, enum pause_record kind,
@@ -273,7 +294,9 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     uint64_t       user   = is_new ? server_group_owner(c) : 0;
     if ((is_new || made->begins_anew) && !server_knows_log_end(c))
         return ERR_BUSY;
-    enum err e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
+    enum err e = write_alarms(s, made);
+    if (e == ERR_OK)
+        e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
     if (e == ERR_OK)
         e = carry_over_records(s, made);
     if (e == ERR_BUSY)

@@ -135,6 +135,7 @@ struct embedded {
     struct quiet_time quiet_time;
     _Atomic uint64_t  retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
     _Atomic uint64_t  retire_ms, topic_ms, session_end_ms;    /* likewise: see struct retention */
+    _Atomic uint64_t  log_percent; /* of retention-bytes, before the last step of retention */
 };
 
 /* Returns the state of an engine that has not been opened yet.  s->config must be set.  The caller

@@ -109,6 +109,18 @@ has_removed(const struct server *s, struct mark m)
     return stream ? stream->floor >= m.seq : journal_retired(j, m.stream) != NULL;
 }
 
+static uint64_t
+estimate_retention(const struct server *s, struct mark m, uint64_t lsn, uint64_t age_ms)
+{
+    const struct journal *j = broker_journal(server_broker(s));
+    uint64_t by_age         = s->config->retention > 0 ? 100 * age_ms / s->config->retention : 0;
+    uint64_t by_size        = 0;
+    (void)m;
+    if (lsn != 0 && lsn >= j->lsn_first && lsn <= j->lsn)
+        by_size = s->embedded->log_percent * (j->lsn + 1 - lsn) / (j->lsn + 1 - j->lsn_first);
+    return by_age > by_size ? by_age : by_size;
+}
+
 static bool
 has_record(const struct server *s, struct mark m)
 {
@@ -117,16 +129,17 @@ has_record(const struct server *s, struct mark m)
 }
 
 const struct services embedded_services = {
-    .has_batches   = true,
-    .open_session  = open_session,
-    .cursor        = get_cursor,
-    .are_level     = are_level,
-    .list_brokers  = list_brokers,
-    .frame_address = get_frame_address,
-    .send_frame    = send_frame,
-    .coordination  = get_coordination,
-    .find_process  = find_process,
-    .can_store     = can_store,
-    .has_record    = has_record,
-    .has_removed   = has_removed,
+    .has_batches       = true,
+    .open_session      = open_session,
+    .cursor            = get_cursor,
+    .are_level         = are_level,
+    .list_brokers      = list_brokers,
+    .frame_address     = get_frame_address,
+    .send_frame        = send_frame,
+    .coordination      = get_coordination,
+    .find_process      = find_process,
+    .can_store         = can_store,
+    .has_record        = has_record,
+    .has_removed       = has_removed,
+    .retention_percent = estimate_retention,
 };

@@ -39,10 +39,10 @@ retention_of(struct server *s)
 void
 run_retain(struct server *s, struct retain_job *j)
 {
-    struct retention policy = retention_of(s);
-    if (j->may_wait && policy.bytes > 0)
-        j->may_wait =
-            store_log_bytes(s->embedded->store) <= policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
+    struct retention policy    = retention_of(s);
+    uint64_t         log_bytes = policy.bytes > 0 ? store_log_bytes(s->embedded->store) : 0;
+    s->embedded->log_percent   = policy.bytes > 0 ? 100 * log_bytes / policy.bytes : 0;
+    j->may_wait = j->may_wait && log_bytes <= policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
     if (j->may_wait)
         j->alone = false;
     s->embedded->retains = !j->alone;

@@ -318,6 +318,7 @@ def test_a_misspelt_command_uses_up_no_attempts(broker):
 @pytest.mark.both_engines
 def test_one_command_sends_back_what_was_given_up(broker):
     # Broken if messages stayed aside after their reason was mended, or were sent back twice.
+    make(broker, "n" * 64)
     longest = Client("work", "--port", str(broker.port), "--group", "n" * 64, "--retry-dead")
     make(broker, attempts=1)
     broker.publish("t/a", "x", headers={"Hearsay-Meta-From": "me"})

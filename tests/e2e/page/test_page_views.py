@@ -213,6 +213,24 @@ def test_dead_letters_are_sent_back_once(broker):
     assert len(broker.poll("$again/#")[0]) == 2
 
 
+def test_a_group_is_paused_and_rewound(broker):
+    """Broken if a button has no effect, a warning is not shown, or a worker's reason is taken for markup."""
+    assert broker.http("POST", "/groups/mail?topic=mail&attempts=1&alarm_dead=1", b"").status < 300
+    broker.publish("mail", "hello")
+    assert broker.http("POST", f"/groups/mail/fail?id={take(broker, 'mail')['id']}&reason=%3Cb%3Eno%3C/b%3E", b"").status == 200
+    with Page(broker.url("/#groups/mail")) as page:
+        page.wait("#dead-list [data-column=Reason]", "<b>no</b>")
+        page.wait("#group-warnings", "has 1 dead letter")
+        page.click("#group-pause")
+        page.wait("#group-list [data-column=State]", "paused")
+        page.click("#group-rewind")
+        page.fill("#rewind-time", "2020-01-02T03:04:05")
+        page.click("#rewind-go")
+        page.wait("#group-list [data-column=Waiting]", "1")
+        page.click("#group-pause:has-text('Resume')")
+        assert take(broker, "mail")["body"] == "hello"
+
+
 def test_a_dead_letter_stays_if_it_cannot_be_sent_back(broker):
     """Broken if a user without the right to publish loses a dead letter, or leaves it leased."""
     assert broker.http("POST", "/groups/mail?topic=mail&attempts=1&lease=1h", b"").status < 300

@@ -1,6 +1,7 @@
 """What a broker knows of the releases of its members, and mutes and work groups beside the last release."""
 
 import pathlib
+import subprocess
 
 import pytest
 
@@ -109,3 +110,18 @@ def test_the_options_of_a_group_follow_a_change_by_the_last_release(cluster):
     switch(second, BIN)
     cluster.wait_linked()
     change(first, "attempts=2", 1000, 2)
+
+
+def test_dead_letters_and_alarms_of_a_group_beside_the_last_release(cluster):
+    # Broken if a letter that 0.4.0 has retried comes back again, or a group gets an alarm that 0.4.0 would not raise.
+    old, new = cluster.make(2, program=build(RELEASE_0_4))
+    cluster.wait_linked()
+    assert old.http("POST", "/groups/g?topic=job", "").status == 200
+    old.publish("$dead/g/job", "first", headers={"Hearsay-Meta-Dead-Topic": "job"})
+    command = [old.program, "work", "--port", str(old.port), "--group", "g", "--retry-dead"]
+    wait_for(lambda: b"sent back" in subprocess.run(command, capture_output=True).stderr, 30, "the old retry")
+    switch(new, BIN)
+    new.publish("$dead/g/job", "second")
+    assert new.http("POST", "/groups/g/retry-dead", "", timeout=30).json()["retried"] == 1
+    assert new.http("POST", "/groups/g?alarm_dead=1", "").json()["code"] == "older_broker"
+    wait_for(lambda: all(b.http("GET", "/groups/g").json().get("backlog") == 2 for b in (old, new)))

@@ -47,7 +47,7 @@ def find_reason(name, values, old, new):
         return "the same value twice is no mistake"
     if values[0] == "%31" and old[0] == 400:
         return "every number is percent-decoded"
-    if name == "import" and old[0] == 200:
+    if name in ("import", "alarm_dead", "alarm_after") and old[0] == 200:
         return "0.4.0 does not know the parameter"
     if "give either" in old[1] and values == ["%zz"] and new[0] == 400:
         return "of two mistakes, the other is named"

@@ -33,6 +33,11 @@ OFF = {
     "HearsayBridgeOrHookDown": ("hearsay_connector_down", "1x20"),
     "HearsayBridgeOrHookLags": ("hearsay_connector_oldest_seconds", "1000x20"),
     "HearsayBridgeOrHookSkipsMessages": ("hearsay_connector_dead_total", "0+1x20"),
+    "HearsayJobsLost": ("hearsay_group_removed_total", "0+1x20"),
+    "HearsayJobsNearRetention": ("hearsay_group_near_retention", "1x20"),
+    "HearsayGroupAtLimit": ("hearsay_group_at_limit", "1x20"),
+    "HearsayJobsWait": ("hearsay_group_late", "1x20"),
+    "HearsayNewDeadLetters": ("hearsay_group_dead", "0+1x20"),
     "HearsaySessionsAlmostFull": ("hearsay_mqtt_sessions", "95x20"),
     "HearsayManyRestarts": ("hearsay_streams", "1024x20"),
     "HearsayLongReader": ("hearsay_wal_bytes", "300000000x20"),
@@ -42,6 +47,11 @@ OFF = {
     "HearsayLiveMessagesLost": ("hearsay_live_missed_total", "0+1x20"),
 }
 WELL = {
+    "hearsay_group_removed_total": "3x20",
+    "hearsay_group_near_retention": "0x20",
+    "hearsay_group_at_limit": "0x20",
+    "hearsay_group_late": "0x20",
+    "hearsay_group_dead": "3x20",
     "hearsay_member_ill": "0x20",
     'up{job="hearsay"}': "1x20", "hearsay_ready": "1x20", "hearsay_disk_works": "1x20",
     "hearsay_disk_free_bytes": "9000000000x20", "hearsay_members": "3x20", "hearsay_links_open": "2x20",
@@ -97,6 +107,7 @@ def test_what_is_watched_exists(cluster, tmp_path):
     # Broken if an alarm or a panel waits for a metric that no broker has, or the manual names other alarms.
     (tmp_path / "hook.conf").write_text('[hook "h"]\ntopic = t\nurl = http://127.0.0.1:8099/\n')
     [broker] = cluster.make(1, args=["--config", "hook.conf"])
+    assert broker.http("POST", "/groups/g?topic=a", b"").status == 200
     there = set(re.findall(r"^# TYPE (\w+)", broker.http("GET", "/metrics").body.decode(), re.M))
     with open(f"{ROOT}/src/jetstream/metrics.def") as f:
         there |= {"hearsay_" + name for name in re.findall(r"^METRIC\((nats_\w+)", f.read(), re.M)}
@@ -138,6 +149,7 @@ def test_alarms_go_off(tmp_path):
 @needs_prometheus
 def test_panels_show_something(three, tmp_path):
     # Broken if Prometheus cannot read a broker, or a panel of the dashboard stays empty.
+    assert three.brokers[0].http("POST", "/groups/g?topic=a", b"").status == 200
     [port] = free_ports(1)
     config = {"global": {"scrape_interval": "1s"}, "scrape_configs": [
         {"job_name": "hearsay", "static_configs": [{"targets": [f"127.0.0.1:{b.port}" for b in three.brokers]}]}]}

@@ -243,7 +243,8 @@ const struct api_operation api_operations[] = {
         .summary   = "make or change a work group",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "topic,start,lease,attempts,max-deliver,retry,in_flight,per_worker,ordered_by",
+        .only      = "topic,start,lease,attempts,max-deliver,retry,in_flight,per_worker,ordered_by,"
+                     "alarm_dead,alarm_after",
         .answers   = JSON_ANSWER("the definition is on disk", "GroupDefined"),
     },
     {
@@ -271,6 +272,14 @@ const struct api_operation api_operations[] = {
         .query     = &http_group_call_params,
         .only      = "start",
         .answers   = JSON_ANSWER("the change is on disk", "GroupRewound"),
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "retryDeadLetters",
+        .path      = "/groups/{name}/retry-dead",
+        .summary   = "send the present dead letters back to their group",
+        .path_help = GROUP,
+        .answers   = JSON_ANSWER("the jobs are stored again", "Retried"),
     },
     {
         .route     = "POST /groups/{name}",

@@ -267,6 +267,39 @@ static const struct api_field worker[] = {
     {0},
 };
 
+static const struct api_field group_warning[] = {
+    {"code", "string", "lost, retention, limit, dead or late"},
+    {"text", "string", "what is wrong, and what to do"},
+    {0},
+};
+
+/* clang-format off */
+#define GROUP_FIGURES \
+    {"backlog?", "integer", "unfinished messages; the counts are absent while unknown"}, \
+    {"waiting?", "integer", "messages that wait for their first attempt"}, \
+    {"leased?", "integer", "messages that workers have"}, \
+    {"retrying?", "integer", "messages that wait for a further attempt"}, \
+    {"wanted?", "integer", "messages for which workers are waiting"}, \
+    {"dead?", "integer", "dead letters that nobody has retried"}, \
+    {"removed?", "integer", "messages that retention, expiry or a deletion has taken"}, \
+    {"oldest?", "time|null", "when the oldest unfinished message was published"}, \
+    {"counting?", "boolean", "present while the counts may still be too low"}, \
+    {"warnings?", "GroupWarning[]", ""}
+/* clang-format on */
+
+static const struct api_field group_figures[] = {
+    {"group", "string", ""},
+    {"paused", "boolean", ""},
+    GROUP_FIGURES,
+    {0},
+};
+
+static const struct api_field retried[] = {
+    {"retried", "integer", "the number of dead letters"},
+    {"topics", "string[]", "their topics, as far as they fit into 64 KiB"},
+    {0},
+};
+
 static const struct api_field group[] = {
     {"group", "string", ""},
     {"topic", "string", "the filters, one on each line"},
@@ -279,12 +312,10 @@ static const struct api_field group[] = {
     {"per_worker", "integer", "the same for one connection; 0 means no limit"},
     {"ordered_by", "integer", "how many levels of a topic form the ordering key"},
     {"hook?", "boolean", "present if the group belongs to a hook, so that clients cannot use it"},
-    {"backlog?", "integer", "unfinished messages; the counts are absent while unknown"},
-    {"leased?", "integer", "messages that workers have"},
-    {"wanted?", "integer", "messages for which workers are waiting"},
-    {"dead?", "integer", "dead letters"},
-    {"removed?", "integer", "messages that expired, or that retention removed"},
-    {"oldest?", "time|null", "when the oldest unfinished message was published"},
+    {"dead_letters_of?", "string", "the group whose retried dead letters this one remembers"},
+    {"alarm_dead?", "boolean", "present if new dead letters raise an alarm"},
+    {"alarm_after_ms?", "integer", "a message that has waited for this long raises an alarm"},
+    GROUP_FIGURES,
     {"workers?", "Worker[]", "up to 100 workers; absent in the list of groups"},
     {"more_workers?", "integer", "how many further workers there are"},
     {0},
@@ -439,6 +470,7 @@ static const struct api_field cluster[] = {
     {"statistics?", "Statistics", "if this broker keeps statistics"},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
     {"remote_connectors?", "Connector[]", "those that other brokers run, and this one lacks"},
+    {"groups?", "GroupFigures[]", "the work groups, apart from those of hooks"},
     {"differences?", "Difference[]", "how the configurations of reachable brokers differ"},
     {"warning?", "string", "present if the broker requires no login and listens beyond loopback"},
     {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
@@ -661,6 +693,9 @@ const struct api_schema api_schemas[] = {
     {"DelayedList", delayed_list},
     {"Cancelled", cancelled},
     {"Worker", worker},
+    {"GroupWarning", group_warning},
+    {"GroupFigures", group_figures},
+    {"Retried", retried},
     {"Group", group},
     {"GroupList", group_list},
     {"GroupPaused", group_paused},

@@ -1,0 +1,92 @@
+#include "core/groups/groups_letters.h"
+
+#include "base/hash.h"
+#include "core/groups/groups_part.h"
+
+#define SUFFIX ".dead"
+
+enum { SHORTENED_BYTES = 42 }; /* of a name that is too long for the suffix, and gets a hash */
+
+static char *
+append_text(char *to, struct str text)
+{
+    memcpy(to, text.p, text.n);
+    return to + text.n;
+}
+
+struct group_ledger_names
+group_name_ledger(const struct group *g)
+{
+    struct group_ledger_names names = {0};
+    const struct str          name  = group_name(g);
+    char                     *end   = append_text(names.name, name);
+    if (name.n + sizeof SUFFIX > sizeof names.name) {
+        end = append_text(names.name + SHORTENED_BYTES, STR("."));
+        digits_hex64(end, hash64(name));
+        end += DIGITS_HEX64;
+    }
+    append_text(end, STR(SUFFIX));
+    append_text(append_text(append_text(names.filter, STR(DEAD_TOPICS)), name), STR("/#"));
+    return names;
+}
+
+struct group *
+group_ledger(const struct group *g)
+{
+    const struct group_ledger_names names  = group_name_ledger(g);
+    struct group                   *ledger = groups_find(g->all, str_of(names.name));
+    return ledger && str_eq(group_filter(ledger), str_of(names.filter)) ? ledger : NULL;
+}
+
+static struct group *
+find_by_dead_topic(const struct groups *gs, struct str topic)
+{
+    struct str rest = str_cut(topic, sizeof DEAD_TOPICS - 1, topic.n);
+    return str_starts(topic, STR(DEAD_TOPICS)) ? groups_find(gs, str_take_until(&rest, '/')) : NULL;
+}
+
+const struct group *
+group_of_ledger(const struct group *ledger)
+{
+    const struct group *g = find_by_dead_topic(ledger->all, group_filter(ledger));
+    return g && group_ledger(g) == ledger ? g : NULL;
+}
+
+void
+groups_begin_letters(struct groups *gs)
+{
+    size_t at             = 0;
+    gs->is_in_letter_pass = true;
+    for (struct group *g; (g = groups_next(gs, &at));) {
+        g->letters.found      = 0;
+        g->letters.generation = g->generation;
+    }
+}
+
+void
+groups_on_letter(struct groups *gs, const struct entry *letter)
+{
+    struct group *g = find_by_dead_topic(gs, letter->topic);
+    if (!g)
+        return;
+    g->letters.found++;
+    g->letters.count += !gs->is_in_letter_pass;
+    if (letter->wall.ms > g->letters.newest.ms)
+        g->letters.newest = letter->wall;
+}
+
+void
+groups_end_letters(struct groups *gs)
+{
+    size_t at               = 0;
+    gs->is_in_letter_pass   = false;
+    gs->are_letters_counted = true;
+    for (struct group *g; (g = groups_next(gs, &at));)
+        g->letters.count = g->letters.found;
+}
+
+bool
+group_needs_letter_pass(const struct group *g)
+{
+    return !g->all->are_letters_counted || g->letters.generation != g->generation;
+}

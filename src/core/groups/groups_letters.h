@@ -1,0 +1,40 @@
+/* groups_letters.h - counts the dead letters of each work group that nobody has retried.
+ *
+ * The first retry creates the group's *ledger*: the work group "NAME.dead" for "$dead/NAME/#".  A
+ * letter is done there once it has been sent back, so the ledger's backlog is the wanted figure.
+ * The commands of earlier releases use the same ledger.  Until a group has one, all of its letters
+ * in the log count.  The dispatcher reads those of all groups in one pass. */
+#ifndef CORE_GROUPS_GROUPS_LETTERS_H
+#define CORE_GROUPS_GROUPS_LETTERS_H
+
+#include "core/groups/groups.h"
+
+#define DEAD_TOPICS "$dead/"
+/* A job whose topic is too long or too deep for "$again/NAME/TOPIC" returns on "$again/NAME", with
+ * its topic in this header line.  No client can write that line. */
+#define AGAIN_TOPIC_HEADER "again-topic: "
+
+struct group_ledger_names {
+    char name[GROUP_NAME_BYTES_MAX + 1];
+    char filter[GROUP_NAME_BYTES_MAX + sizeof DEAD_TOPICS "/#"];
+};
+struct group_ledger_names group_name_ledger(const struct group *g);
+/* Returns the group's ledger, or NULL. */
+struct group *group_ledger(const struct group *g);
+/* Returns the group whose ledger this is, or NULL. */
+const struct group *group_of_ledger(const struct group *ledger);
+
+/* During a pass, the groups keep their earlier counts.  After its end, each letter counts at once.
+ */
+void groups_begin_letters(struct groups *gs);
+void groups_on_letter(struct groups *gs, const struct entry *letter);
+void groups_end_letters(struct groups *gs);
+/* Returns true if this dispatcher has had no pass, or the group has begun anew since the last. */
+bool group_needs_letter_pass(const struct group *g);
+
+struct group_letters {
+    uint64_t    count, found, generation;
+    struct wall newest;
+};
+
+#endif

@@ -1,0 +1,333 @@
+#include "front/http/http_retry.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "core/groups/groups_letters.h"
+#include "core/topics/filter.h"
+#include "core/types/vector.h"
+#include "front/group_report.h"
+#include "front/partners.h"
+#include "front/releases.h"
+#include "front/render.h"
+
+#include <stdio.h>
+
+enum {
+    BATCH_MAX    = 256,
+    BATCH_BYTES  = 1 << 20,
+    TOPICS_BYTES = 64 << 10, /* of the list in the answer */
+    POLL_MS      = 100,
+    FRESH_MS     = 300,   /* a status that arrives so long after the start knows all letters */
+    STALL_MS     = 15000, /* longer than groups pause for an election */
+};
+
+enum retry_stage {
+    RETRY_CREATING, /* the ledger's definition is on its way to the disk */
+    RETRY_TAKING,
+    RETRY_SENDING,
+};
+
+struct letter {
+    struct mark mark;
+    struct buf  topic, headers, body; /* of the job */
+};
+
+struct retry {
+    struct conn     *conn;
+    enum retry_stage stage;
+    char             name[GROUP_NAME_BYTES_MAX + 1];
+    uint64_t         ledger;  /* its id */
+    struct vector    horizon; /* covers the letters that existed at the start */
+    struct mono      began_at, progress_at;
+    uint64_t         retried;
+    struct buf       topics;
+    /* The first failure; status 0: none.  Its text is borrowed only briefly, and so is copied. */
+    struct http_problem problem;
+    char                detail[512];
+
+    /* The letters of one take. */
+    struct letter letter[BATCH_MAX];
+    uint32_t      count, sent, answered;
+    size_t        bytes;
+    bool          has_newer;
+};
+
+static void take_letters(struct retry *r);
+
+static struct mono
+now_of(const struct retry *r)
+{
+    return server_now(conn_server(r->conn));
+}
+
+static struct group *
+find_ledger(const struct retry *r)
+{
+    return groups_find_by_id(server_groups(conn_server(r->conn)), r->ledger);
+}
+
+static void
+note_problem(struct retry *r, struct http_problem problem)
+{
+    if (r->problem.status != 0)
+        return;
+    snprintf(r->detail, sizeof r->detail, "%s", problem.detail);
+    r->problem        = problem;
+    r->problem.detail = r->detail;
+}
+
+/* Also gives the letters that were not sent back to the ledger. */
+static void
+drop_batch(struct retry *r)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        buf_fini(&r->letter[i].topic);
+        buf_fini(&r->letter[i].headers);
+        buf_fini(&r->letter[i].body);
+    }
+    server_group_return_unseen(r->conn, r->ledger, r->began_at);
+    r->count = r->sent = r->answered = 0;
+    r->bytes                         = 0;
+    r->has_newer                     = false;
+}
+
+static void
+free_retry(struct http_conn *h)
+{
+    struct retry *r = h->call_state;
+    drop_batch(r);
+    vector_fini(&r->horizon);
+    buf_fini(&r->topics);
+    mem_free(r);
+}
+
+/* The reply frees the call, so its text has a buffer of its own. */
+static void
+finish_retry(struct retry *r)
+{
+    struct conn        *c       = r->conn;
+    struct http_conn   *h       = conn_state(c);
+    struct http_problem problem = r->problem;
+    struct buf          text    = {0};
+    http_set_timer(c, h, HTTP_TIMER_NONE, MONO_NEVER);
+    conn_hold(c, 0);
+    if (problem.status == 0) {
+        buf_sayf(&text, "{\"retried\":%llu,\"topics\":[", (unsigned long long)r->retried);
+        render(&text, buf_str(&r->topics));
+        render(&text, STR("]}\n"));
+        http_reply_json(c, h, buf_str(&text));
+    } else {
+        buf_sayf(&text, "Stopped after %llu dead letter%s: %s%c", (unsigned long long)r->retried,
+                 r->retried == 1 ? "" : "s", r->detail, '\0');
+        problem.detail = (const char *)buf_str(&text).p;
+        http_reply_problem_with(c, h, &problem, NULL);
+    }
+    buf_fini(&text);
+}
+
+/* ---- sending letters back ---- */
+
+/* Returns false if the publish has to wait. */
+static bool
+publish_letter(struct retry *r, const struct letter *l)
+{
+    struct buf  topic = {0}, headers = {0};
+    const char *older = NULL;
+    enum err    e     = ERR_LIMIT;
+    buf_sayf(&topic, "$again/%s/%.*s", r->name, STR_ARG(buf_str(&l->topic)));
+    render(&headers, buf_str(&l->headers));
+    if (topic_problem(buf_str(&topic))) {
+        topic.n -= l->topic.n + 1;
+        buf_sayf(&headers, AGAIN_TOPIC_HEADER "%.*s\n", STR_ARG(buf_str(&l->topic)));
+        older = server_find_older_member(conn_server(r->conn), RELEASE_0_5_0);
+    }
+    const struct publish_args args = {.topic   = buf_str(&topic),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&l->body),
+                                      .keep    = true};
+    if (older)
+        note_problem(r, (struct http_problem){409, "older_broker", older});
+    else if (headers.n <= HEADERS_BYTES_MAX)
+        e = server_publish(r->conn, &args, HTTP_REF_CALL);
+    if (e != ERR_OK && e != ERR_BUSY)
+        note_problem(r, http_publish_problem(r->conn, e));
+    r->sent += e == ERR_OK;
+    buf_fini(&topic);
+    buf_fini(&headers);
+    return e != ERR_BUSY;
+}
+
+/* The ledger hands out its oldest letters first, so a take of only newer ones is the end. */
+static void
+send_batch(struct retry *r)
+{
+    while (r->sent < r->count && r->problem.status == 0)
+        if (!publish_letter(r, &r->letter[r->sent]))
+            return;
+    if (r->answered < r->sent)
+        return;
+    if (r->problem.status != 0 || (r->count == 0 && r->has_newer))
+        finish_retry(r);
+    else
+        take_letters(r);
+}
+
+/* The callbacks of the server must not publish, so the timer takes the next step. */
+static void
+continue_after(struct retry *r, uint64_t ms)
+{
+    http_set_timer(r->conn, conn_state(r->conn), HTTP_TIMER_POLL, mono_after(now_of(r), ms));
+}
+
+static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
+{
+    struct retry        *r = h->call_state;
+    const struct letter *l = r->stage == RETRY_SENDING ? &r->letter[r->answered++] : NULL;
+    r->stage               = RETRY_SENDING;
+    r->progress_at         = now_of(r);
+    continue_after(r, 0);
+    if (o->err != ERR_OK)
+        note_problem(r, http_publish_problem(c, o->err));
+    if (o->err != ERR_OK || !l)
+        return;
+    server_group_settle(c, r->ledger, l->mark, 0, &(struct group_ending){.end = GROUP_DONE});
+    r->retried++;
+    if (r->topics.n >= TOPICS_BYTES)
+        return;
+    render(&r->topics, r->topics.n > 0 ? STR(",") : STR(""));
+    render_text(&r->topics, buf_str(&l->topic));
+}
+
+/* ---- taking letters ---- */
+
+static bool
+on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt)
+{
+    struct retry *r = ((struct http_conn *)conn_state(c))->call_state;
+    (void)group, (void)attempt;
+    if (!e) {
+        r->stage = RETRY_SENDING;
+        continue_after(r, 0);
+        return false;
+    }
+    if (!vector_has(&r->horizon, e->mark)) {
+        r->has_newer = true;
+        return true;
+    }
+    struct letter *l = &r->letter[r->count++];
+    *l               = (struct letter){.mark = e->mark};
+    render(&l->topic, server_unwrap_dead_letter(e, &l->headers));
+    render(&l->body, e->body);
+    r->bytes += l->topic.n + l->headers.n + l->body.n;
+    conn_hold(c, r->bytes);
+    return r->count < BATCH_MAX && r->bytes < BATCH_BYTES && r->bytes < conn_answer_room(c);
+}
+
+static void
+note_stall(struct retry *r)
+{
+    note_problem(r, (struct http_problem){
+                        503, "not_ready",
+                        "the other dead letters are not handed out now, for example because "
+                        "another retry holds them: check 'hearsay status', and try again"});
+}
+
+static void
+take_letters(struct retry *r)
+{
+    struct group *ledger = find_ledger(r);
+    drop_batch(r);
+    continue_after(r, POLL_MS);
+    if (!ledger || mono_since(now_of(r), r->progress_at) >= STALL_MS) {
+        note_stall(r);
+        return;
+    }
+    r->stage = RETRY_TAKING;
+    server_group_wait(r->conn, ledger, BATCH_MAX, false, on_given);
+}
+
+static bool
+is_ledger_empty(const struct retry *r)
+{
+    const struct group *ledger = find_ledger(r);
+    return ledger && group_has_figures(ledger) && group_status(ledger)->backlog == 0 &&
+           mono_reached(group_status(ledger)->arrived_at, mono_after(r->began_at, FRESH_MS));
+}
+
+static void
+on_deadline(struct conn *c, struct http_conn *h)
+{
+    struct retry *r = h->call_state;
+    if (r->stage == RETRY_SENDING) {
+        send_batch(r);
+        return;
+    }
+    bool is_stalled = mono_since(now_of(r), r->progress_at) >= STALL_MS;
+    if (!(is_ledger_empty(r) || is_stalled) || !server_group_leave(c, r->ledger)) {
+        continue_after(r, POLL_MS);
+        return;
+    }
+    if (!is_ledger_empty(r))
+        note_stall(r);
+    finish_retry(r);
+}
+
+static void
+on_resume(struct conn *c, struct http_conn *h)
+{
+    struct retry *r = h->call_state;
+    (void)c;
+    if (r->stage == RETRY_SENDING)
+        continue_after(r, 0);
+}
+
+static const struct solo_call retry_call = {.answer   = on_stored,
+                                            .deadline = on_deadline,
+                                            .resume   = on_resume,
+                                            .ousted   = http_call_abort,
+                                            .close    = free_retry};
+
+/* The client needs the rights to the letters, but none to the group's own topics. */
+enum err
+http_retry_begin(struct conn *c, struct http_conn *h, struct str name,
+                 struct group_refusal *refusal)
+{
+    const struct server *s = conn_server(c);
+    const struct group  *g = groups_find(server_groups(s), name);
+    if (!g) {
+        group_request_find(c, name, GROUP_TO_WORK, refusal);
+        return ERR_INVALID;
+    }
+    const struct group_ledger_names names = group_name_ledger(g);
+    /* The definition of a new group waits for the end of the log by itself. */
+    if (group_ledger(g) && !server_knows_log_end(c))
+        return ERR_BUSY;
+    const struct group_request ledger = {
+        .name  = str_of(names.name),
+        .given = {[GROUP_TOPIC] = str_of(names.filter), [GROUP_START] = STR("earliest")}};
+    enum err e = group_request_change(c, STR(""), &ledger, &h->text, refusal, HTTP_REF_CALL);
+    buf_reset(&h->text);
+    if (e == ERR_INVALID && strcmp(refusal->code, "other_topic") == 0)
+        snprintf(
+            refusal->why, sizeof refusal->why,
+            "a retry needs the name %s, which a group with other topics has: remove that group",
+            names.name);
+    if (e == ERR_INVALID || e == ERR_BUSY)
+        return e;
+    struct retry *r = mem_new(sizeof *r);
+    r->conn         = c;
+    r->ledger       = hash64(ledger.name);
+    r->began_at = r->progress_at = server_now(s);
+    memcpy(r->name, name.p, name.n);
+    (void)!vector_copy(&r->horizon, server_visible_vector(s));
+    h->call       = &retry_call;
+    h->call_state = r;
+    if (e == ERR_OK)
+        return ERR_OK;
+    if (e != ERR_NOTFOUND)
+        note_problem(r, http_publish_problem(c, e));
+    r->stage = RETRY_SENDING;
+    send_batch(r);
+    return ERR_OK;
+}
