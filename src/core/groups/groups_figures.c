@@ -248,8 +248,10 @@ write_if_due(const struct group *g, const struct group_review *review, struct bu
     uint64_t before = stored.progress >= g->figures.progress ? stored.backlog : 0;
     uint64_t slack = review->is_last ? 0 : before / GROWTH_PARTS, removed = t->removed + t->missing;
     /* The result of a held job may be on its way with an older stamp than `progress`. */
-    bool is_still    = t->still_s >= STILL_S || (review->is_last && g->state[ITEM_HELD].count == 0);
-    uint64_t backlog = is_still ? review->summary.backlog : 0;
+    bool is_still = t->still_s >= STILL_S || (review->is_last && g->state[ITEM_HELD].count == 0);
+    /* The next dispatcher knows the retrying jobs from the records of progress. */
+    const struct group_summary *sum = &review->summary;
+    uint64_t backlog                = is_still && sum->backlog > sum->retrying ? sum->backlog : 0;
     if (removed == stored.removed && t->reported == stored.reported && backlog <= before + slack)
         return false;
     const uint64_t numbers[] = {g->generation, g->all->nonce,      removed, t->reported, t->lost_ms,

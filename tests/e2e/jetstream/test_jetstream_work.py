@@ -200,7 +200,7 @@ def test_the_records_of_former_brokers_go_and_their_results_stay(cluster):
         with nats.Direct(servers[0]) as direct:
             subjects = direct.api(f"STREAM.INFO.{RECORDS}", {"subjects_filter": ">"})["state"]["subjects"]
             return sum("data" in direct.api(f"STREAM.MSG.GET.{RECORDS}", {"last_by_subj": s})["message"]
-                       for s in subjects if ".group" in s)
+                       for s in subjects if ".group" in s and "figures" not in s)
 
     for body in "123":
         broker.restart()

@@ -190,6 +190,7 @@ def test_the_documents_know_what_there_is():
     known |= set(rows("src/jetstream/metrics.def", r"^[A-Z]+\((\w+)"))
     known |= set(rows("src/history/metrics.def", r"^[A-Z]+\((\w+)"))
     known |= set(rows("src/server/connector_metrics.def", r"^[A-Z]+\((\w+)"))
+    known |= set(rows("src/server/dispatch/group_metrics.def", r"^[A-Z]+\((\w+)"))
     known |= set(rows("src/server/server_metrics.c", r"^ +HEAD\((\w+)"))
     told = set(re.findall(r"`hearsay_(\w+)", words))
     assert len(told) > 15 and not told - known, told - known
