@@ -2,6 +2,7 @@
 #include "server/server_private.h"
 
 #include "core/types/types_record.h"
+#include "front/sender.h"
 #include "front/access.h"
 #include "front/delays.h"
 #include "front/take.h"
@@ -87,6 +88,13 @@ conn_has_right(const struct conn *c, enum right right)
 {
     (void)c, (void)right;
     return false;
+}
+
+struct str
+sender_add(const struct conn *c, struct str topic, struct str headers)
+{
+    (void)c, (void)topic;
+    return headers;
 }
 
 struct str
