@@ -280,17 +280,19 @@ count_dead(const struct group *g)
 static uint64_t
 find_warnings(const struct group *g, const struct group_review *review)
 {
-    const struct group_tally *t                     = &g->figures.tally;
-    const int64_t             news_ms               = review->now.ms - GROUP_NEWS_MS;
-    const int64_t             oldest_ms             = review->summary.oldest.published.ms;
-    const bool                is_on[GROUP_WARNINGS] = {
-                       [GROUP_WARNING_LOST]      = t->lost_ms != 0 && (int64_t)t->lost_ms > news_ms,
-                       [GROUP_WARNING_RETENTION] = review->is_near_retention,
-                       [GROUP_WARNING_LIMIT]     = t->at_limit_s >= AT_LIMIT_S,
-                       [GROUP_WARNING_DEAD] =
-                           g->options.alarm_dead && g->letters.newest.ms > news_ms && count_dead(g) > 0,
-                       [GROUP_WARNING_LATE] = g->options.alarm_after_ms > 0 && oldest_ms != 0 &&
-                                              oldest_ms < review->now.ms - (int64_t)g->options.alarm_after_ms,
+    const struct group_tally *t         = &g->figures.tally;
+    const int64_t             news_ms   = review->now.ms - GROUP_NEWS_MS;
+    const int64_t             oldest_ms = review->summary.oldest.published.ms;
+    const int64_t             after_ms  = (int64_t)g->options.alarm_after_ms;
+
+    const bool is_on[GROUP_WARNINGS] = {
+        [GROUP_WARNING_LOST]      = t->lost_ms != 0 && (int64_t)t->lost_ms > news_ms,
+        [GROUP_WARNING_RETENTION] = review->is_near_retention,
+        [GROUP_WARNING_LIMIT]     = t->at_limit_s >= AT_LIMIT_S,
+        [GROUP_WARNING_DEAD] =
+            g->options.alarm_dead && g->letters.newest.ms > news_ms && count_dead(g) > 0,
+        [GROUP_WARNING_LATE] =
+            after_ms > 0 && oldest_ms != 0 && oldest_ms < review->now.ms - after_ms,
     };
     uint64_t warnings = 0;
     for (int w = 0; w < GROUP_WARNINGS; w++)
