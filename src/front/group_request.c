@@ -677,8 +677,9 @@ refuse_not_leased(const struct group_answers *a, uint32_t first, struct group_re
         snprintf(w->why, sizeof w->why, "your lease of the message %s%s has ended", id, more);
     else
         snprintf(w->why, sizeof w->why,
-                 "no worker of a reachable broker has the message %s%s: its lease has ended", id,
-                 more);
+                 "no worker of this broker has the message %s%s, and no other that is in reach: "
+                 "its lease has ended",
+                 id, more);
     return false;
 }
 

@@ -11,6 +11,7 @@
 #include "base/blob.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "codec/http_url.h"
 #include "codec/json.h"
 #include "front/access.h"
 #include "front/group_request.h"
@@ -82,7 +83,7 @@ static const struct http_param rows[] = {
                    .schema = "integer"),
     [GROUP_LEASE_TOKEN] =
         HTTP_PARAM("lease_token", TEXT, "keeps a late call from ending any later lease"),
-    [GROUP_REASON] = HTTP_PARAM("reason", SPACED, "why it failed; a dead letter keeps 500 bytes"),
+    [GROUP_REASON] = HTTP_PARAM("reason", RAW, "why it failed; a dead letter keeps 500 bytes"),
     [GROUP_FINAL] =
         HTTP_PARAM("final", TEXT, "1 makes the messages dead letters at once", .schema = "0..1"),
     [GROUP_GRACE] =
@@ -166,6 +167,11 @@ fill_group_request(struct http_conn *h, const struct http_arguments *given, bool
     const struct str body = given->ask->body;
     for (int i = 0; i < GROUP_PARAMETERS; i++)
         a->given[i] = given->value[i].text;
+    /* A failure has to count even if its reason is "100% full", without an escape. */
+    struct str reason = a->given[GROUP_REASON], decoded;
+    if (reason.n > 0 &&
+        http_form_decode(reason, arena_take(given->ask->arena, reason.n), &decoded) == ERR_OK)
+        a->given[GROUP_REASON] = decoded;
     /* As with the other parameters, a topic in the URL overrules one in the form. */
     const struct http_value *topic = &given->value[GROUP_TOPIC];
     bool is_overruled              = topic->is_in[0] && topic->is_in[1] && !topic->next->next;

@@ -49,6 +49,10 @@ def find_reason(name, values, old, new):
         return "every number is percent-decoded"
     if name in ("import", "alarm_dead", "alarm_after") and old[0] == 200:
         return "0.4.0 does not know the parameter"
+    if name in ("final", "grace") and new[0] == 400:
+        return "0.4.0 does not know this parameter of work groups"
+    if name == "start" and "start must be" in new[1]:
+        return "an existing group refuses an invalid start"
     if "give either" in old[1] and values == ["%zz"] and new[0] == 400:
         return "of two mistakes, the other is named"
     return None
