@@ -160,6 +160,7 @@ note_jobs(struct worker *w)
         job->lease =
             history_add_lease(cast.history, m, w->client, w->broker, (uint32_t)attempt, cast_now());
         job->lease->ends_with_connection = w->holds;
+        job->lease->arrived_at           = is_balanced ? NEVER : 0;
         /* Every other worker is a program that knows no tokens. */
         job->lease->sends_token = w->client->name[strlen(w->client->name) - 1] % 2 == 0;
         snprintf(job->token, sizeof job->token, "%.*s",
@@ -188,6 +189,8 @@ on_verb_answer(struct worker *w)
     /* The answer about several jobs confirms them only if it counts them all. */
     for (uint32_t i = 0; i < w->asked_count && !w->is_extending; i++) {
         l = w->jobs[w->job_index++].lease;
+        if (is_balanced && c->status == 200)
+            l->arrived_at = cast_now();
         if (l->result == JOB_DONE && c->status == 200 && settled + already_done == w->asked_count) {
             l->confirmed_at = cast_now();
             l->confirmed_by = c->broker;

@@ -214,6 +214,10 @@ struct lease {
     /* When and by which broker `done` was answered. */
     int64_t  confirmed_at;
     uint32_t confirmed_by;
+    /* Behind a load balancer, a result may go to a broker that is down or cut off.  It has
+     * certainly reached the holder by this time, which may be NEVER.  For other workers, the time
+     * is 0. */
+    int64_t arrived_at;
 };
 
 /* A worker of the plain group waited in vain. */

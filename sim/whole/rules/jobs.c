@@ -368,7 +368,7 @@ check_is_handed_out(struct judge *j, const struct message *m)
         int64_t ended_at = l->renewed_to + h->lease_ms;
         if (!l->delivery &&
             !timeline_was_disturbed(j->timeline, l->broker, l->worker->site, l->taken_at, ended_at))
-            ended_at = earlier_of(ended_at, l->released_at);
+            ended_at = earlier_of(ended_at, later_of(l->released_at, l->arrived_at));
         check_waits(j, ended_at + (h->retry_ms << (l->attempt - 1)), l->next);
     }
 }
