@@ -44,10 +44,12 @@ dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_sta
 }
 
 /* Another broker may adopt a lease until its last moment, and that broker's report needs time to
- * arrive. */
+ * arrive.  This broker's own report, too, arrives only after the next grants. */
 static bool
 may_be_adopted(const struct group_item *it, struct mono now)
 {
+    if (it->by)
+        return true;
     return it->handed_over_until.ms != 0 &&
            mono_since(now, it->handed_over_until) < it->downtime_ms + GROUP_ADOPTION_GRACE_MS;
 }

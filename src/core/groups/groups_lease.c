@@ -302,6 +302,7 @@ lease_adopt(struct group *g, struct group_item *it)
     struct group_worker *unknown = worker_keep(g->all, 0);
     begin_lease(g, it, unknown, it->handed_over_until);
     worker_drop(g->all, unknown);
+    dispatcher_update_state(g, it);
     /* The dispatcher has not granted this lease, and learns of it only from a full report. */
     g->all->has_news = g->all->owes_full_report = true;
 }

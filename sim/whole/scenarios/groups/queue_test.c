@@ -186,6 +186,20 @@ SCENARIO(an_adopted_lease_has_one_holder)
     takes(C, "one");
 }
 
+/* The coordinator would grant a job in the turn in which it adopts the lease itself. */
+SCENARIO(the_coordinator_grants_no_job_that_it_has_adopted)
+{
+    start_cluster(3);
+    make_group("&lease=1h");
+    add_job("one");
+    struct request *take = takes(A, "one");
+    stop_broker(A);
+    struct request *rival = http_begin(B, "POST /groups/g/take?wait=15", "");
+    world_run_for(10000);
+    settles(C, result("extend", take));
+    expect_number(status_of(rival), 204);
+}
+
 /* A proxy that closes its connection to the broker would end the lease of a living worker. */
 SCENARIO(a_held_job_outlasts_its_connection_by_the_grace)
 {
