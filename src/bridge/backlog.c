@@ -64,7 +64,7 @@ item_enter(struct bridge *b, struct item *item, enum item_state next)
 static void
 publish_dead_letter(struct bridge *b, struct item *item)
 {
-    enum err e = dispatch_publish_dead_letter(b->server, str_of(bridge_name(b)), &item->entry,
+    enum err e = dispatch_publish_dead_letter(b->server, str_of(bridge_name(b)), 0, &item->entry,
                                               item->dead_reason, item->refusal_count);
     item->dead_number = e == ERR_OK ? server_own_publishes(b->server).taken : 0;
 }

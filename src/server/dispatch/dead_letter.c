@@ -25,8 +25,8 @@ copy_headers(struct buf *to, struct str headers)
 }
 
 enum err
-dispatch_publish_dead_letter(struct server *s, struct str name, const struct entry *e,
-                             const char *reason, uint32_t attempt)
+dispatch_publish_dead_letter(struct server *s, struct str name, uint64_t generation,
+                             const struct entry *e, const char *reason, uint32_t attempt)
 {
     struct buf topic, headers, key;
     char       id[MARK_TEXT_BYTES];
@@ -51,6 +51,8 @@ dispatch_publish_dead_letter(struct server *s, struct str name, const struct ent
         args.headers = str_cut(args.headers, own, headers.n);
     /* Without batches, a retry or another broker may publish the same dead letter again. */
     buf_sayf(&key, "dead %.*s %s", STR_ARG(name), id);
+    if (generation > 0) /* after a rewind, the message may rightly fail once more */
+        buf_sayf(&key, " %llu", (unsigned long long)generation);
     if (!server_services(s)->has_batches)
         args.key = buf_str(&key);
     enum err err = server_publish_own(s, &args);

@@ -34,7 +34,7 @@ expect_headers(const char *of_message, const char *of_dead_letter)
 {
     const struct entry e = {.mark = {7, 1}, .topic = STR("t"), .headers = str_of(of_message)};
     expected             = of_dead_letter;
-    assert_int_equal(dispatch_publish_dead_letter(NULL, STR("g"), &e, "why", 3), ERR_OK);
+    assert_int_equal(dispatch_publish_dead_letter(NULL, STR("g"), 0, &e, "why", 3), ERR_OK);
 }
 
 /* Broken if a broker that knows only the dead letter refused the publisher's retry, because the

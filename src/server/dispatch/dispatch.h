@@ -66,6 +66,7 @@ void dispatch_restore_record(struct server *s, const struct record *r);
 void dispatch_on_frame(struct server *s, const struct addr *from, struct str text);
 /* Publishes the message `e` as a dead letter to $dead/NAME/TOPIC, or to $dead/NAME if that topic
  * would be too long or too deep. `e` must be a message with its topic and body, not a gap.
+ * `generation` is that of the group, or 0.
  *
  * The dead letter has the original headers, except for retain, expiry and those that identify the
  * original publish. Four more headers give the original topic and id, `reason`, and `attempt`, the
@@ -77,8 +78,8 @@ void dispatch_on_frame(struct server *s, const struct addr *from, struct str tex
  * caller settles it as done after OK, and gives it back after FULL, so that another broker can try.
  * After other errors it leaves the message open, and the group tries again when the lease next
  * expires. */
-enum err dispatch_publish_dead_letter(struct server *s, struct str name, const struct entry *e,
-                                      const char *reason, uint32_t attempt);
+enum err dispatch_publish_dead_letter(struct server *s, struct str name, uint64_t generation,
+                                      const struct entry *e, const char *reason, uint32_t attempt);
 /* Stops granting messages to a worker whose client has closed its sending side and may be gone.
  * Messages that are granted already are still delivered. If the connection's front has a `doubted`
  * callback, this function also calls sock_probe() to find out whether the client is still there.

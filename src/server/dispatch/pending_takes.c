@@ -186,7 +186,7 @@ move_to_dead_letters(struct server *s, struct reader *r, const struct granted_ms
         settle_message(s, r, w->mark, GROUP_GONE);
         return;
     }
-    enum err err = dispatch_publish_dead_letter(s, group_name(g), e,
+    enum err err = dispatch_publish_dead_letter(s, group_name(g), group_generation(g), e,
                                                 group_failure_reason(g, w->mark), w->attempt);
     if (err == ERR_OK && !server_services(s)->has_batches)
         r->dead_number = server_own_publishes(s).taken;

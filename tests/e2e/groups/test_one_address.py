@@ -170,6 +170,9 @@ def test_json_sockets_control_and_settle_at_another_broker(cluster):
     assert letter["meta"]["dead-reason"] == "é" * 248 + "..."
     assert ask({"type": "rewind", "start": "1h"})[0]["rewound"]
     assert sorted(job["body"] for job in take(holder) + take(other)) == ["one", "two"]
+    assert call(other, "g/fail", id=two["id"], final=1, reason="100% full").status == 200
+    wait_for(lambda: len(holder.poll("$dead/g/#")[0]) == 2, what="a second dead letter of the same job")
+    assert holder.poll("$dead/g/#")[0][1]["meta"]["dead-reason"] == "100% full"
     client.close()
 
 
