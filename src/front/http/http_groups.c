@@ -66,8 +66,8 @@ static const struct http_param rows[] = {
         "in_flight", TEXT, "the most messages that all workers together have", .schema = "integer"),
     [GROUP_PER_WORKER] = HTTP_PARAM(
         "per_worker", TEXT, "the same for one connection; 0 means no limit", .schema = "integer"),
-    [GROUP_ALARM_DEAD]  = HTTP_PARAM("alarm_dead", TEXT,
-                                     "1 asks for an alarm about new dead letters", .schema = "0..1"),
+    [GROUP_ALARM_DEAD] =
+        HTTP_PARAM("alarm_dead", TEXT, "with 1, dead letters raise an alarm", .schema = "0..1"),
     [GROUP_ALARM_AFTER] = HTTP_PARAM("alarm_after", TEXT, "a longer wait raises an alarm"),
     [GROUP_ORDERED_BY] =
         HTTP_PARAM("ordered_by", TEXT, "how many levels of a topic form the ordering key",
