@@ -39,6 +39,7 @@ void troupe_meters(void);   /* meters.c */
 void troupe_rooms(void);    /* rooms.c */
 void troupe_balanced(void); /* workers.c */
 void troupe_editors(void);  /* editors.c */
+void troupe_caches(void);   /* caches.c */
 void troupe_logins(void);   /* admins.c */
 void troupe_probes(void);   /* probes.c */
 
@@ -60,6 +61,8 @@ void rooms_judge(void);
 void rooms_await_hearing(struct caller *c);
 /* Checks the shared sections, if the run has editors. */
 void editors_judge(struct caller *c);
+/* Compares the caches with the retained messages, if the run has caches. */
+void caches_judge(void);
 /* Records the retained messages at both ends of the bridge, if the run has one. */
 void bridges_read_states(void);
 /* Adds a client for each broker that subscribes to the states of all devices. */

@@ -32,8 +32,9 @@ static const struct troupe troupes[] = {
     {"posts", troupe_posts, 2},       {"logins", troupe_logins, 2},
     {"probes", troupe_probes, 1},     {"house", troupe_house, 4},
     {"meters", troupe_meters, 0},     {"rooms", troupe_rooms, 0},
-    {"editors", troupe_editors, 0},   {"balanced", troupe_balanced, 0},
-    {"flows", troupe_flows, 0},       {"bridges", troupe_bridges, 0},
+    {"editors", troupe_editors, 0},   {"caches", troupe_caches, 0},
+    {"balanced", troupe_balanced, 0}, {"flows", troupe_flows, 0},
+    {"bridges", troupe_bridges, 0},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
@@ -63,7 +64,7 @@ choose_troupes(const struct plan *plan)
             world_violation("preparation",
                             "there are no clients \"%.*s\"; use sessions, shares, "
                             "devices, jobs, posts, logins, probes, house, meters, rooms, editors, "
-                            "balanced, flows or bridges",
+                            "balanced, caches, flows or bridges",
                             STR_ARG(name));
         chosen |= 1u << i;
     }
@@ -222,6 +223,7 @@ finish(struct caller *caller)
     meters_judge(caller);
     rooms_judge();
     editors_judge(caller);
+    caches_judge();
     files_read(caller);
     files_check_hearing(caller);
     h->ended_at = cast_now();

@@ -188,4 +188,25 @@ SCENARIO(a_clearing_outlasts_the_log)
     accepts(a, "topic=t payload=");
 }
 
+/* Broken if a slow client of a broker that was behind gets an old clearing after the value. */
+SCENARIO(a_clearing_of_the_past_does_not_follow_the_value)
+{
+    start_cluster(2);
+    expect_http(201, B, RETAIN, "old");
+    stop_broker(B);
+    expect_http(201, A, RETAIN, "");
+    expect_http(201, A, RETAIN, "new");
+    world_run_for(60000);
+    net_isolate(1u << B);
+    start_broker(B);
+    struct actor *a = connects(B, "client=cache clean receive_maximum=1");
+    subscribes(a, "filter=t qos=1");
+    receives(a, "PUBLISH payload=old");
+    heal();
+    sends(a, "PUBACK");
+    accepts(a, "payload=");
+    accepts(a, "payload=new retain=1");
+    receives_nothing(a, 3000);
+}
+
 SCENARIOS_MAIN

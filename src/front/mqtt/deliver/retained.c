@@ -209,6 +209,14 @@ mqtt_retained_free(struct retained_sender *r)
 
 /* ---- sending ---- */
 
+/* The skipped messages wait for this, because the log has older ones that are not skipped. */
+static bool
+has_read_past(const struct mqtt_session *s)
+{
+    uint64_t last_lsn = server_past(s->server).last_lsn;
+    return last_lsn == 0 || sub_lsn(mqtt_conn_of(s)->sub) > last_lsn;
+}
+
 /* Returns the subscription that is being read, or starts on the next one.  Returns NULL if none is
  * left. */
 static struct subscription *
@@ -225,9 +233,9 @@ next_subscription(struct retained_sender *r)
     set_text(&r->filter, subscription ? subscription->filter : STR(""));
     buf_reset(&r->from);
     struct past_view past = server_past(r->session->server);
-    r->past_lsn           = past.phase == PAST_NONE ? past.last_lsn : 0;
-    r->last_supplied      = past.last_supplied;
-    r->sends_cleared      = (r->session->owed && r->session->owed->scope == OWED_REPEATING) ||
+    r->past_lsn      = past.phase == PAST_NONE && has_read_past(r->session) ? past.last_lsn : 0;
+    r->last_supplied = past.last_supplied;
+    r->sends_cleared = (r->session->owed && r->session->owed->scope == OWED_REPEATING) ||
                        (subscription && subscription->supplied_sent > 0);
     return subscription;
 }
@@ -339,6 +347,13 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
         return true;
     }
     while ((subscription = next_subscription(r))) {
+        bool has_begun = r->page || r->is_requested || r->from.n > 0;
+        if (subscription->retained_upto == UPTO_ONLY_PAST && !has_begun &&
+            !has_read_past(m->session)) {
+            buf_reset(&r->filter);
+            schedule_retry(r);
+            return true;
+        }
         if (!await_page(c, r) || !send_page(c, m, r, subscription))
             return false;
         bool is_last = r->is_last;

@@ -51,10 +51,10 @@ void mqtt_retained_request_skipped(struct mqtt_session *s);
 void mqtt_retained_on_arrival(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
- * left, or if they have to follow the backlog (absence.h).  mqtt_deliver() calls this function, and
- * sends nothing newer while it returns false.  The caller need not arrange a retry: mqtt_deliver()
- * runs again when a page arrives, when the client acknowledges a message, or when this module's
- * retry timer fires. */
+ * left, or if they have to follow the backlog (absence.h, past.h).  mqtt_deliver() calls this
+ * function, and sends nothing newer while it returns false.  The caller need not arrange a retry:
+ * mqtt_deliver() runs again when a page arrives, when the client acknowledges a message, or when
+ * this module's retry timer fires. */
 bool mqtt_retained_send(struct conn *c, struct mqtt_conn *m);
 
 /* The callback `standing` of struct front, which receives a page that mqtt_retained_send() has

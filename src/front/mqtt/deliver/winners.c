@@ -46,13 +46,15 @@ mqtt_winners_request(struct conn *c, struct mqtt_conn *m)
     server_timer(s->server, &owed->timer, mono_after(server_now(s->server), RETRY_MS));
     if (owed->sought || !has_caught_up(c, m))
         return;
-    if (owed->scope == OWED_ALL) {
+    /* A client that is ahead may have newer values than this broker. */
+    bool is_ahead = mqtt_owed_is_client_ahead(s);
+    if (owed->scope == OWED_ALL && !is_ahead) {
         owed->scope = OWED_REPEATING;
         mqtt_retained_repeat(s, &(struct vector){0});
         return;
     }
     struct list *topics = list_is_empty(&owed->outranked) ? &owed->doubted : &owed->outranked;
-    if (topics == &owed->doubted && mqtt_owed_is_client_ahead(s))
+    if (topics == &owed->doubted && is_ahead)
         return;
     struct owed_topic *topic = LIST_OF(topics->next, struct owed_topic, link);
     owed->serial             = ++mqtt_server_of(c)->retained_read_count;
