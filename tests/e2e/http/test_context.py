@@ -47,7 +47,10 @@ def test_context_headers_become_meta_and_refuse_nothing(broker):
     # Broken if a header that a proxy adds makes a publish fail, or replaces what the publisher has set.
     bad_traces = ["x", TRACE + "-0", TRACE.upper(), "ff" + TRACE[2:], "00-" + "0" * 32 + TRACE[35:]]
     cases = [
-        ({"Traceparent": TRACE, "tracestate": "a=1", "CE-Id": "7"}, {"traceparent": TRACE, "tracestate": "a=1", "ce-id": "7"}),
+        (
+            {"Traceparent": TRACE, "tracestate": "a=1", "CE-Id": "7"},
+            {"traceparent": TRACE, "tracestate": "a=1", "ce-id": "7"},
+        ),
         ({"ce-id": "7", "Hearsay-Meta-Ce-Id": "mine"}, {"ce-id": "mine"}),
         ({"ce-id": "7", "Ce-Id": "8", "ce-long": "x" * 9000}, {"ce-id": "7"}),
         ({"ce-": "x", "ce-a!": "x", "ce-empty": "", "ce-tab": "a\tb", "tracestate": "x"}, None),
@@ -79,7 +82,9 @@ def test_an_event_of_the_sdk_reaches_each_kind_of_reader(sdk, cluster):
     with Client(broker) as client:
         client.subscribe("t/#", 1)
         event = sdk("emit", broker.url("/topics/t/orders"), TRACE)
-        meta = {f"ce-{name}": event[name] for name in ("id", "type", "source", "subject", "region", "time", "specversion")}
+        meta = {
+            f"ce-{name}": event[name] for name in ("id", "type", "source", "subject", "region", "time", "specversion")
+        }
         meta["traceparent"] = TRACE
         assert dict(client.next().properties.UserProperty) == meta
     assert broker.read_all()[0]["meta"] == meta
@@ -102,19 +107,25 @@ def test_each_way_to_publish_names_its_sender(cluster):
     asks = properties("CONNECT", UserProperty=[("with", "sender")])
     with Client(broker, login=("admin", users.SECRET["admin"]), properties=asks) as reader:
         reader.subscribe("t/mqtt", 1)
-        device = Client(broker, "device", login=("writer", users.SECRET["writer"]), will={"topic": "t/will", "payload": "x"})
+        device = Client(
+            broker, "device", login=("writer", users.SECRET["writer"]), will={"topic": "t/will", "payload": "x"}
+        )
         lies = properties("PUBLISH", UserProperty=[("hearsay-sender", "admin"), ("sender", "admin")])
         device.publish("t/mqtt", "x", properties=lies)
         assert reader.next().properties.UserProperty == [("sender", "admin"), ("hearsay-sender", "writer")]
         device.drop()
-    broker.publish("t/http", "x", headers={**WRITER, "Sender": "admin", "Hearsay-Sender": "admin", "Idempotency-Key": "k"})
+    broker.publish(
+        "t/http", "x", headers={**WRITER, "Sender": "admin", "Hearsay-Sender": "admin", "Idempotency-Key": "k"}
+    )
     broker.publish("t/plain", "x", headers={**WRITER, "Hearsay-Meta-Sender": "admin"})
     broker.http("POST", "/topics/t/delayed", "x", {**WRITER, "Hearsay-Delay": "10ms"})
     line = '{"topic":"t/line","body":"x","sender":"admin"}\n'
     broker.http("POST", "/topics", line, {**WRITER, "Content-Type": "application/x-ndjson"})
     with Raw(broker) as raw:
         raw.send(json.dumps({"type": "login", "user": "writer", "password": users.SECRET["writer"]}).encode())
-        raw.send(b'{"type":"subscribe","topic":"t/json"}{"type":"publish","topic":"t/json","message":"x","sender":"admin"}')
+        raw.send(
+            b'{"type":"subscribe","topic":"t/json"}{"type":"publish","topic":"t/json","message":"x","sender":"admin"}'
+        )
         assert raw.json_lines(2)[1]["sender"] == "writer"
     named = dict.fromkeys(["t/mqtt", "t/will", "t/http", "t/delayed", "t/line", "t/json"], "writer")
     assert {m["topic"]: m.get("sender") for m in read(broker, 8)} == {**named, "t/plain": None, "t/anonymous": None}

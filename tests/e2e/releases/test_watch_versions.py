@@ -42,7 +42,10 @@ def test_both_sides_write_while_one_is_older(cluster):
     old.start()
     wait_for(lambda: len(read(new, "order")) == len(read(old, "order")) == 2, 30, "both copies")
     marked = read(new, "value")
-    assert [(m["body"], m.get("outranked"), m.get("sender")) for m in marked] == [("winner", None, "admin"), ("loser", True, None)]
+    assert [(m["body"], m.get("outranked"), m.get("sender")) for m in marked] == [
+        ("winner", None, "admin"),
+        ("loser", True, None),
+    ]
     (key_hash,) = {m["key_hash"] for m in read(new, "order")}
 
     switch(old, BIN, key)
