@@ -171,11 +171,13 @@ hearsay_read(struct worker *w, const char *line)
 
 /* ---- Hearsay, over HTTP: no result goes to the broker that has the lease ---- */
 
+#define HTTP_HEAD " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n"
+
 static void
 http_take(struct worker *w)
 {
     use_server(w, w->turn + 1);
-    add_text(w, "POST /groups/work/take?limit=100 HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    add_text(w, "POST /groups/work/take?limit=100" HTTP_HEAD);
 }
 
 static long
@@ -202,7 +204,7 @@ http_read(struct worker *w, const char *line)
         add_text(w, begin);
         add(w, line, strcspn(line, "\""));
     }
-    add_text(w, " HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    add_text(w, HTTP_HEAD);
     flush(w);
     return 0;
 }
