@@ -514,7 +514,6 @@ SCENARIO(a_stale_session_that_wins_does_not_hide_a_reused_identifier)
 static void
 lend_fork_before_rival_is_known(bool restarts_a)
 {
-    start_cluster(3);
     struct actor *meter = connects(A, "client=meter expiry=3600");
     subscribes(meter, "filter=u qos=2");
     world_run_for(2000);
@@ -538,18 +537,32 @@ lend_fork_before_rival_is_known(bool restarts_a)
     reconnects(meter, A, "present=1");
     sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
     world_run_for(3000);
-    expect_text(stored(A, "t"), "x");
 }
 
 /* A broker would take any later session for the continuation of the one that it has lent. */
 SCENARIO(another_fork_does_not_hide_the_publish_of_a_lent_copy)
 {
+    start_cluster(3);
     lend_fork_before_rival_is_known(false);
+    expect_text(stored(A, "t"), "x");
 }
 
 SCENARIO(another_fork_does_not_hide_the_publish_of_a_restored_lent_copy)
 {
+    start_cluster(3);
     lend_fork_before_rival_is_known(true);
+    expect_text(stored(A, "t"), "x");
+}
+
+/* An older member drops the lineage of a session.  A broker would take that session for another
+ * fork, and drop a new message that equals an earlier one. */
+SCENARIO(a_missing_lineage_drops_no_publish_beside_an_older_member)
+{
+    start_cluster(3);
+    older_broker_links(A, STR(""));
+    world_run_for(20000);
+    lend_fork_before_rival_is_known(false);
+    expect_text(stored(A, "t"), "x x");
 }
 
 /* A forked session leaves A with an unfinished publish, and goes back and forth between B and C.

@@ -20,6 +20,7 @@
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
 #include "front/mqtt/wills/wills.h"
+#include "front/releases.h"
 
 static void
 pack_with_position(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
@@ -139,7 +140,8 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
     if (d->is_late)
         mqtt_replica_on_late_takeover(s);
     mqtt_session_quit_shares(s);
-    if (s->is_forked)
+    /* An older member drops the lineage, so the session would come back like another fork. */
+    if (s->is_forked && !server_find_older_member(mqtt->server, RELEASE_0_5_0))
         mqtt_dedup_extend_lineage(s);
     pack_with_position(mqtt, s, reply);
     reply->what.kind  = mqtt_is_lent(s) ? HANDOVER_LENT : HANDOVER_SESSION;
