@@ -35,6 +35,12 @@ was_not_announced(const struct judge *j, const struct copy *first, const struct 
     return false;
 }
 
+static uint32_t
+origins_of(const struct copy *first, const struct copy *second)
+{
+    return 1u << first->origin | 1u << second->origin;
+}
+
 /* A key may be old, or seem so because its first broker's clock was behind, or its second broker's
  * is ahead. */
 static bool
@@ -43,7 +49,7 @@ may_be_expired(const struct judge *j, const struct copy *first, const struct cop
     if (timeline_after(j->timeline, first->stored_at, KEYS_KEPT_MS) <= second->stored_at)
         return true;
     EACH_ROW(incident, i, j->history, incidents)
-        if (i->kind == INCIDENT_CLOCK_STEP &&
+        if (i->kind == INCIDENT_CLOCK_STEP && origins_of(first, second) >> i->broker & 1 &&
             (i->amount >= KEYS_KEPT_MS || i->amount <= -KEYS_KEPT_MS))
             return true;
     return false;
@@ -57,7 +63,8 @@ check_key(struct judge *j, const struct message *m)
                            may_be_expired(j, first, first->next)) &&
             !judge_excuses(j, EXCEPTION_key_not_announced,
                            was_not_announced(j, first, first->next) ||
-                               (timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER) &&
+                               (timeline_began(j->timeline, CLOCK_STEPS,
+                                               origins_of(first, first->next), 0, NEVER) &&
                                 was_not_announced(j, first->next, first))))
             judge_violate(j, RULE_key_is_stored_once,
                           "%s is stored by %c at %.3f and by %c at %.3f", m->text,
