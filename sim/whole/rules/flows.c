@@ -35,28 +35,6 @@ excuses_ignorance(struct judge *j, const struct attempt *earlier, uint32_t broke
                          has_started ? peers_lacked : is_unreached);
 }
 
-/* A broker fetches messages in order, so those that are published after its start wait behind the
- * ones that it has missed.  May it still be fetching those at the time `at`? */
-static bool
-may_wait_behind_backlog(const struct judge *j, const struct attempt *earlier, uint32_t broker,
-                        int64_t at)
-{
-    if (earlier->broker == broker || has_started_since(j, broker, earlier->answered_at, at))
-        return false;
-    EACH_ROW(incident, i, j->history, incidents) {
-        if (!((CRASHES | STOPS) >> i->kind & 1) || i->broker != broker ||
-            i->ended_ms > (uint64_t)earlier->answered_at)
-            continue;
-        int64_t missed_count = 0;
-        EACH_ROW(attempt, a, j->history, attempts)
-            missed_count += a->answer == ANSWER_STORED && a->sent_at >= (int64_t)i->began_ms &&
-                            a->sent_at < (int64_t)i->ended_ms;
-        if (at < (int64_t)i->ended_ms + missed_count * BOUND_queued_behind_backlog)
-            return true;
-    }
-    return false;
-}
-
 /* A message that its publisher has repeated may have a second copy, which is a new message. */
 static void
 check_delivery(struct judge *j, const struct delivery *d)
@@ -65,9 +43,7 @@ check_delivery(struct judge *j, const struct delivery *d)
     const struct attempt    *a = d->message->attempts;
     if (c->client->role != ROLE_GATE || a->next || a->answer != ANSWER_STORED ||
         a->answered_at + LATENCY_MS > c->accepted_at ||
-        excuses_ignorance(j, a, c->broker, c->accepted_at) ||
-        judge_excuses(j, EXCEPTION_queued_behind_backlog,
-                      may_wait_behind_backlog(j, a, c->broker, c->accepted_at)))
+        excuses_ignorance(j, a, c->broker, c->accepted_at))
         return;
     judge_violate(j, RULE_subscription_gets_nothing_older,
                   "%s connected to %c at %.3f, and got %s, which %c had acknowledged at %.3f",

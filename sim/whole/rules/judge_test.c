@@ -1500,40 +1500,6 @@ gate_gets_old_command(void)
 }
 
 static void
-gate_gets_recent_command(void)
-{
-    struct message *m = publish(MESSAGE_DATA, 1, T);
-    deliver(m, connect_at(add_client(ROLE_GATE), B, T + 1700), T + 2200);
-}
-
-static void
-miss_messages(uint32_t count, int64_t started_at)
-{
-    struct client *poster = add_client(ROLE_POSTER);
-    add_fault(INCIDENT_STOP, B, T - 3000, started_at);
-    for (uint32_t i = 0; i < count; i++)
-        publish_by(poster, MESSAGE_DATA, 1, T - 2500 + 2 * i);
-}
-
-static void
-start_with_backlog(void)
-{
-    miss_messages(500, T - 500);
-}
-
-static void
-start_with_short_backlog(void)
-{
-    miss_messages(100, T - 500);
-}
-
-static void
-start_later_with_backlog(void)
-{
-    miss_messages(500, T + 500);
-}
-
-static void
 old_state_wins(void)
 {
     struct message *open   = publish(MESSAGE_DOOR, 1, T);
@@ -1813,12 +1779,6 @@ static const struct damage damages[] = {
     NOT_EXCUSED(reader_gets_twice, reader_gets_each_once, cut),
     EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, cut, unknown_across_cut),
     NOT_EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, start_peer_in_cut),
-    EXCUSED(gate_gets_recent_command, subscription_gets_nothing_older, start_with_backlog,
-            queued_behind_backlog),
-    NOT_EXCUSED(gate_gets_recent_command, subscription_gets_nothing_older,
-                start_with_short_backlog),
-    NOT_EXCUSED(gate_gets_recent_command, subscription_gets_nothing_older,
-                start_later_with_backlog),
     EXCUSED(old_state_wins, newer_state_stays, cut, unknown_across_cut),
     NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_in_cut),
     NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_with_wrong_clock),
