@@ -14,6 +14,7 @@ ASKED = {
     "GET /topics/{filter}": ("/topics/rules/a?cursor=earliest&wait=0", "", None, 200),
     "POST /topics/{topic}": ("/topics/rules/b", "", "x", 201),
     "GET /topics": ("/topics", "", None, 200),
+    "POST /read": ("/read?filter=rules/a&cursor=earliest&wait=0", "", "", 200),
     "POST /topics": ("/topics", LINES, LINE, 200),
     "DELETE /topics/{filter}": ("/topics/none?dry-run=1", "", None, 200),
     "DELETE /topics": ("/topics?id=00c0ffee00c0ffee-1", "", None, 404),

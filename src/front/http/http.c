@@ -404,7 +404,8 @@ take_head(struct conn *c, struct http_conn *h, struct str in, size_t *taken)
     if (known)
         e = http_body_start(&h->framing, &r,
                             lines ? UINT64_MAX
-                            : r.method == METHOD_GET || r.method == METHOD_HEAD
+                            : r.method == METHOD_GET || r.method == METHOD_HEAD ||
+                                    str_eq(r.path, STR("/read"))
                                 ? HTTP_FORM_BYTES_MAX
                                 : server_facts(conn_server(c))->message_bytes,
                             &problem);

@@ -626,6 +626,20 @@ http_topics(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
+/* A long cursor fits only into a body, and JavaScript's fetch() cannot send one with a GET. */
+enum err
+http_read(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct http_arguments a;
+    http_params_parse(c, ask, &http_filters_params, &a);
+    if (a.value[FILTER].text.p || a.problem.status != 0)
+        read_and_start(c, h, &a, false);
+    else
+        http_reply_problem(c, h, 400, "bad_parameter",
+                           "filter is missing: send it in a form, as in filter=news/%23");
+    return ERR_OK;
+}
+
 /* ---- events ---- */
 
 void

@@ -103,7 +103,7 @@ def test_the_answers_are_those_of_the_release(cluster, description, tmp_path):
         broker.publish("rules/a", '{"v":1,"a+b":2}', headers={"Hearsay-Retain": "1"})
     counts, unintended = collections.Counter(), []
     known = brokers[0].http("GET", "/openapi.json").json()["paths"]
-    routes = [route for route in ROUTES if any(path.startswith(route.split()[1].split("{")[0]) for path in known)]
+    routes = [route for route in ROUTES if any(path.split("{")[0] == route.split()[1].split("{")[0] for path in known)]
     assert len(routes) >= 64
     # The reads come first, so that intended differences of the other requests do not show in them.
     for route in sorted(routes, key=lambda route: not route.startswith("GET")):

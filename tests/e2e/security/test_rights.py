@@ -165,6 +165,15 @@ def read(scene, path):
     return scene.is_revealed(client.call("GET", scene.fill(path))[1])
 
 
+@row("HTTP POST /read", SUBSCRIBE)
+def read_with_form(scene):
+    scene.publish()
+    client = scene.http()
+    yield
+    form = f"filter={scene.topic}&cursor=earliest&wait=0"
+    return scene.is_revealed(client.call("POST", "/read", form, Content_Type="application/x-www-form-urlencoded")[1])
+
+
 @row("HTTP GET /alarms", SUBSCRIBE, path="/alarms")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/$alarms/%23")
 @row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/$alarms/%23?cursor=earliest&wait=0")

@@ -158,6 +158,13 @@ const struct api_operation api_operations[] = {
         .answers    = topics_answers,
     },
     {
+        .route   = "POST /read",
+        .id      = "readWithForm",
+        .query   = &http_filters_params,
+        .headers = read_headers,
+        .answers = read_answers,
+    },
+    {
         .route   = "POST /topics",
         .id      = "publishLines",
         .query   = &http_publish_params,
