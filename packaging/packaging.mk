@@ -32,6 +32,6 @@ release:
 	+packaging/release $(BUILD)/release
 
 .PHONY: deb dist release
-#: make release             static files, Debian packages, source and checksums of this commit, in build/release
+#: make release             static files, Debian packages, clients, source and checksums of this commit, in build/release
 #: make deb                 packages for Debian, in build/deb
 #: make dist                the committed source, in build/hearsay-VERSION.tar.gz

@@ -1,8 +1,6 @@
 """Streams: a real EventSource that changes brokers, places before the first message, pings."""
 
 import json
-import os
-import shutil
 import subprocess
 import threading
 import time
@@ -11,8 +9,7 @@ import urllib.parse
 import pytest
 
 from support import npm
-from support.browser import Browser
-from support.cluster import ROOT, SLOW, Cluster, JsonSocket, Relay, clean_env, free_ports, wait_for
+from support.cluster import SLOW, Cluster, JsonSocket, Relay, clean_env, free_ports, wait_for
 from support.raw import Raw, Stream, publish, request, request_bytes
 
 
@@ -348,31 +345,3 @@ def test_pings(quiet):
         fields = sse.block()
         assert fields == [("id", row["cursor"]), ("event", "cursor"), ("data", "{}")]
         assert row["cursor"] != place
-
-
-@pytest.mark.ci
-def test_the_page_that_we_show(cluster, tmp_path):
-    # Broken if examples/follow.html loses or repeats a message when its broker is gone.
-    if not shutil.which("chromium"):
-        pytest.skip("chromium is not installed")
-    os.mkdir(tmp_path / "pages")
-    browser = Browser(tmp_path / "pages")
-    try:
-        one, other = cluster.make(2, args=["--cors", browser.origin])
-        with open(f"{ROOT}/examples/follow.html") as f:
-            page = f.read()
-        assert "localhost:3000" in page and "localhost:3001" in page
-        with open(tmp_path / "pages" / "follow.html", "w") as f:
-            f.write(page.replace("localhost:3000", f"127.0.0.1:{one.port}").replace("localhost:3001", f"127.0.0.1:{other.port}"))
-        browser.open("follow.html")
-        seen = browser.lines["message"]
-        wait_for(lambda: one.publish("stocks", "first") and seen, 30, "the first message")
-        count = len(seen)
-        one.publish("stocks", "last here", "?acks=2")
-        wait_for(lambda: seen[-1] == "last here", 30, "what came before the end")
-        one.kill()
-        other.publish("stocks", "elsewhere")
-        wait_for(lambda: seen[-1] == "elsewhere", 30, "what was published meanwhile")
-        assert seen[count:].count("last here") == 1 and seen.count("elsewhere") == 1, seen
-    finally:
-        browser.close()

@@ -1,12 +1,11 @@
 """The programs of examples/ in other languages than C, as their readers run them.
 
-test_install.py has those in C, test_sse.py the page for browsers."""
+test_install.py has those in C, test_client_recipes.py the outbox."""
 
 import os
 import shutil
 import signal
 import subprocess
-import sys
 
 import pytest
 
@@ -14,53 +13,6 @@ from support.cluster import ROOT, SLOW, clean_env, free_ports, wait_for
 
 EXAMPLES = os.path.join(ROOT, "examples")
 ARDUINO = "/usr/share/arduino/hardware/arduino/avr"
-
-
-class Talker:
-    """Somebody at the keyboard of a chat."""
-
-    def __init__(self, folder, name, *command):
-        self.name, self.output = name, str(folder / name)
-        with open(self.output, "w") as f:
-            self.process = subprocess.Popen(command, env=clean_env(), text=True, stdin=subprocess.PIPE, stdout=f, stderr=f)
-
-    def say(self, text):
-        self.process.stdin.write(f"{text}\n")
-        self.process.stdin.flush()
-
-    def read(self):
-        with open(self.output) as f:
-            return f.read().splitlines()
-
-    def leave(self):
-        self.process.stdin.close()
-        assert self.process.wait(20) == 0, self.read()
-
-
-@pytest.mark.long
-def test_a_chat_outlives_a_broker(cluster, tmp_path):
-    # Broken if what people copy from examples/ loses or repeats a line when it changes brokers.
-    brokers = cluster.make(2)
-    cluster.wait_linked()
-    urls = [b.url() for b in brokers]
-    ann = Talker(tmp_path, "ann", sys.executable, f"{EXAMPLES}/chat.py", "ann", *urls)
-    wait_for(lambda: ann.read(), 20, "the chat in Python")
-    bob = Talker(tmp_path, "bob", "node", f"{EXAMPLES}/chat.mjs", "bob", *urls)
-    said = ["ann is here", "bob is here"]
-    wait_for(lambda: ann.read() == said, 20, "the chat in JavaScript")
-    for turn, (who, text) in enumerate([(ann, "hello"), (bob, "it's \"me\" <b>"), (ann, "still there?"), (bob, "yes: ä")]):
-        if turn == 2:
-            brokers[0].kill()
-        who.say(text)
-        said.append(f"{who.name}: {text}")
-        wait_for(lambda: ann.read() == said and bob.read() == said[1:], 20, f"{said}, not {ann.read()}, {bob.read()}")
-    # Nor if a stranger's bytes end the chat, or clear the terminal.
-    for body in (b"\xff\x00", b"\x1b[2J"):
-        brokers[1].publish("chat", body)
-    said += ["(not text)", "?[2J"]
-    wait_for(lambda: ann.read() == said and bob.read() == said[1:], 20, f"{said}, not {ann.read()}, {bob.read()}")
-    for who in (ann, bob):
-        who.leave()
 
 
 def test_a_sensor_without_a_broker(cluster, tmp_path):

@@ -58,8 +58,8 @@ CLEAR = (
     "store: ... transactions at the end of ... cannot be read",
 )
 GUIDE = "docs/guides/{}.md".format
-# Each of these pages has a test below, or in test_bridges.py.
-WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", *map(GUIDE, ["JAVASCRIPT", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
+# Each of these pages has a test below, in test_bridges.py or in test_client_recipes.py.
+WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", *map(GUIDE, ["PYTHON", "JAVASCRIPT", "RECIPES", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
 WITH_COMMANDS = [name for name in documents() if any(kind in ("run", "tree") for _, kind, _ in steps(name))]
 GO_PACKAGES = "/usr/share/gocode"
 
@@ -95,15 +95,6 @@ def test_the_tutorial_for_programmers(tmp_path):
 @pytest.fixture(scope="module")
 def node_modules():
     return os.path.join(npm.install("mqtt_clients"), "node_modules")
-
-
-@pytest.mark.long
-@pytest.mark.loopback_only
-def test_the_guide_for_javascript(node_modules, tmp_path):
-    # Broken if a program of the guide does not work with MQTT.js or with fetch.
-    (tmp_path / "node_modules").symlink_to(node_modules)
-    with Reader(tmp_path) as reader:
-        reader.follow(GUIDE("JAVASCRIPT"))
 
 
 @pytest.mark.long

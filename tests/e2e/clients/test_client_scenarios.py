@@ -1,0 +1,410 @@
+"""One set of scenarios for the installed clients. All four forms go through a scenario together, each with its topics."""
+
+import base64
+import collections
+import contextlib
+import hmac
+import json
+import shutil
+import subprocess
+import threading
+import time
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from support import client_packages, groups, lost_answers, proxies, retention, users
+from support.browser import Browser
+from support.certificates import make_cert
+from support.cluster import free_ports, pause, wait_for
+from support.cursors import Cursor, strange
+from support.remote_clients import FORMS, RemoteClient, Server, Thrown
+
+PAGE = """<script type="importmap">{"imports": {"hearsay-client": "./node_modules/hearsay-client/src/index.js"}}</script>
+<script type="module" src="driver.mjs"></script>"""
+# Brokers behind relays listen at the second address.
+ONLY_LOOPBACK = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE 127.0.0.2"
+RETAIN = {"Hearsay-Retain": "1"}
+
+
+@pytest.fixture(scope="module")
+def drivers(tmp_path_factory):
+    packages, folder = client_packages.installed(tmp_path_factory), tmp_path_factory.mktemp("drivers")
+    client_packages.link_modules(folder, packages)
+    for driver in Path(__file__).parent.glob("driver.*"):
+        shutil.copy(driver, folder)
+    (folder / "index.html").write_text(PAGE)
+    trusted = make_cert(folder, "trusted")
+    env = client_packages.environment(packages) | {"NODE_EXTRA_CA_CERTS": trusted[0]}
+    with Server() as server, contextlib.ExitStack() as stack:
+        stack.callback(server.shutdown)
+        browser = stack.enter_context(contextlib.closing(Browser(folder, ONLY_LOOPBACK)))
+        for form in FORMS[:3]:
+            program = ["node", "driver.mjs"] if form == "node" else [client_packages.PYTHON, "driver.py"]
+            stack.callback(
+                stack.enter_context(subprocess.Popen([*program, form, server.url], cwd=folder, env=env)).kill
+            )
+        browser.open(f"index.html#{server.url}")
+        yield SimpleNamespace(server=server, origin=browser.origin, trusted=trusted)
+
+
+@pytest.fixture
+def connect(drivers, cluster):
+    """Returns a function that opens a client of each form. The brokers of `cluster` allow the browser's page."""
+    cluster.engine_env["HEARSAY_CORS"] = drivers.origin
+    opened = []
+
+    def open_clients(*brokers, forms=FORMS, **options):
+        clients = [RemoteClient(drivers.server, form) for form in forms]
+        finish(c.open([b if isinstance(b, str) else b.url() for b in brokers], **options) for c in clients)
+        opened.extend(clients)
+        return clients
+
+    yield open_clients
+    finish(c.close() for c in opened)
+
+
+def finish(calls):
+    """Starts all calls, and returns their results."""
+    return [call.value() for call in list(calls)]
+
+
+def assert_refused(calls, code, text=""):
+    errors = [call.error() for call in list(calls)]
+    assert all(error.code == code and text in str(error) for error in errors), [(e.code, e) for e in errors]
+    return errors
+
+
+def stored(broker, topic):
+    return [message["body"] for message in broker.read_all(topic)]
+
+
+def wait_values(watch, wanted):
+    def values():
+        return {topic: message["body"] for topic, message in watch.wait_items(1)[-1][0].items()}
+
+    wait_for(lambda: values() == wanted, 30, f"{wanted} from {watch.what}")
+
+
+def wait_jobs_done(broker):
+    wait_for(lambda: all(groups.show(broker, form).get("backlog") == 0 for form in FORMS), 60, "empty backlogs")
+
+
+@pytest.mark.ci
+@pytest.mark.both_engines
+def test_messages_arrive_as_they_were_sent(cluster, connect):
+    # Broken if a body, a topic or an option changes on its way, or a cursor does not continue after its message.
+    clients = connect(*cluster.make(1))
+    text, binary = 'ä "\n\u2028😀' * 7000, bytes(range(256)) * 40
+    for c in clients:
+        topic = f"{c}/ /../a&b=%20?ü"
+        for body in text, binary, "":
+            assert c.publish(topic, body).value()["copies"] == 1
+        c.publish(topic, {"a": [1, None]}, meta={"unit": "°C"}, retain=True, expire="1h").value()
+        c.publish(topic.replace(" ", "x"), "a space in a filter is not a wildcard").value()
+        reader = c.follow([topic, "other"], cursor="earliest")
+        assert reader.bodies(4) == [text.encode(), binary, b"", b'{"a":[1,null]}']
+        last = reader.items[3]
+        assert (last["topic"], last["type"], last["retain"]) == (topic, "application/json", True)
+        assert last["meta"] == {"unit": "°C", "message-expiry": "3600"}
+        assert c.follow(topic, cursor=reader.items[2]["cursor"]).wait_items(1)[0]["id"] == last["id"]
+        assert c.follow(topic, last=1).wait_items(1)[0]["id"] == last["id"]
+        finish([c.close(), reader])
+
+
+@pytest.mark.ci
+@pytest.mark.both_engines
+def test_a_publish_without_an_answer_is_repeated_with_its_key(cluster, connect):
+    # Broken if a message is stored twice or not at all after half of the receipts were lost.
+    [broker] = cluster.make(1)
+    bodies = [str(number) for number in range(1100)]
+    for c in connect(lost_answers.start(cluster, broker), broker):
+        receipts = c.publish_batch([{"topic": c.form, "body": body} for body in bodies]).value()
+        assert stored(broker, c.form) == bodies
+        assert [r["id"] for r in receipts] == [m["id"] for m in broker.read_all(c.form)]
+        assert receipts[999]["duplicate"] and not receipts[0].get("duplicate")
+
+
+@pytest.mark.long
+def test_mistakes_get_errors_that_say_what_to_do(cluster, connect):
+    # Broken if a client retries a mistake for ever, or hides which messages are not stored.
+    [broker] = cluster.make(1)
+    clients = connect(broker)
+    assert_refused((c.follow("a/#/b") for c in clients), "bad_filter")
+    assert_refused((c.watch("a/#/b") for c in clients), "bad_filter")
+    assert_refused((c.follow("a", cursor="nonsense") for c in clients), "bad_cursor")
+    assert_refused((c.work("missing", print, concurrency=2) for c in clients), "no_group")
+    idle = [c.follow("silent") for c in clients]
+    assert_refused((c.request("nobody", "", timeout=0.5) for c in connect(broker)), "no_reply", "serves this topic")
+    batch = [{"topic": topic, "body": "x"} for topic in ("good", "bad/#", "good")]
+    for error in assert_refused((c.publish_batch(batch) for c in clients), "bad_line", '"bad/#"'):
+        assert [draft["topic"] for draft in error.unconfirmed] == ["bad/#"]
+    for c in clients:
+        assert "such as" in str(c.open(f"127.0.0.1:{broker.port}").error())
+        assert "at least one filter" in str(c.follow([]).error())
+        assert "at least 1" in str(c.work("g", print, concurrency=0).error())
+
+    lossy = lost_answers.start(cluster, broker)
+    errors = assert_refused((c.publish(c.form, "x") for c in connect(lossy, timeout=0.5)), "unavailable", lossy)
+    for c, error in zip(clients, errors):
+        c.publish_batch(error.unconfirmed).value()
+        assert stored(broker, c.form) == ["x"]
+    finish([c.close() for c in clients] + idle)
+
+
+@pytest.mark.long
+def test_messages_that_cannot_have_a_key(cluster, connect):
+    # Broken if the key that a client adds makes the broker refuse a live or a delayed message.
+    clients = connect(retention.ruled(cluster, *free_ports(1)).start())
+    readers = [c.follow([f"ticks/{c}", f"later/{c}"], since="1h") for c in clients]
+    finish(c.publish(f"later/{c}", "delayed", delay="100ms") for c in clients)
+    for c, reader in zip(clients, readers):
+        reader.wait_items(1)
+        assert not c.publish(f"ticks/{c}", "live").value().get("id")
+        assert reader.bodies(2) == [b"delayed", b"live"] and reader.items[1]["cursor"]
+    assert_refused((c.publish("ticks/a", "x", key="mine") for c in clients), "not_stored")
+
+
+@pytest.mark.long
+def test_a_gap_is_never_silent(cluster, connect):
+    # Broken if a reader skips removed messages without telling its program.
+    [broker] = cluster.make(1, args=retention.SHORT)
+    start, gone, _ = (broker.publish("news", body) for body in "abc")
+    retention.wait_expired(broker, gone)
+    for c in connect(broker):
+        assert_refused([c.follow("#", cursor=start["cursor"])], "gap", gone["id"])
+        gaps = []
+        reader = c.follow(c.form, cursor=start["cursor"], on_gap=gaps.append)
+        assert tuple(wait_for(lambda: gaps, 30)[0][:2]) == retention.place(gone)
+        broker.publish(c.form, "after the gap")
+        assert reader.bodies(1) == [b"after the gap"]
+
+
+@pytest.mark.long
+def test_a_long_cursor(cluster, connect):
+    # Broken if a reader cannot resume with a cursor that fits neither a URL nor the limit for messages.
+    [broker] = cluster.make(1, args=["--max-message", "4096"])
+    cursor = Cursor(broker.publish("news", "read already")["cursor"])
+    cursor.marks.update(strange(3000))
+    broker.publish("news", "one")
+    readers = [c.follow("news", cursor=cursor.text()) for c in connect(broker)]
+    assert all(len(reader.wait_items(1)[0]["cursor"]) > 50_000 for reader in readers)
+    broker.restart().publish("news", "two")
+    assert all(reader.bodies(2) == [b"one", b"two"] for reader in readers)
+    assert "filter is missing" in broker.http("POST", "/read", "").json()["detail"]
+
+
+@pytest.mark.long
+def test_tls_and_logins(cluster, connect, drivers):
+    # Broken if a client cannot log in over TLS, or accepts a certificate that nobody has told it to trust.
+    cert, key = drivers.trusted
+    other_cert, other_key = make_cert(cluster.folder, "other")
+    ports = free_ports(2)
+    broker = cluster.add(ports[0], args=["--tls-cert", cert, "--tls-key", key, "--require-login", "yes"]).start()
+    cluster.add(ports[1], args=["--tls-cert", other_cert, "--tls-key", other_key]).start()
+    users.add(broker, "ann", hash=users.digest("sécret:1"), publish=["ann/#"])
+    trusted, untrusted = (f"https://127.0.0.1:{port}" for port in ports)
+    login = {"user": "ann", "password": "sécret:1"}
+    clients = connect(trusted, forms=FORMS[:3], tls=cert, **login) + connect(broker, forms=["chromium"], **login)
+    finish(c.publish("ann/a", "x") for c in clients)
+    assert_refused((c.publish("bob/a", "x") for c in clients), "forbidden")
+    assert_refused((c.request("ann/a", "x") for c in clients), "forbidden")
+    assert_refused((c.follow("a") for c in connect(broker, token="wrong")), "login_refused", "user and password")
+    assert_refused((c.publish("a", "x") for c in connect(untrusted, timeout=1)), "unavailable", "certificate")
+
+
+@pytest.mark.long
+def test_tokens_that_expire(cluster, connect):
+    # Broken if a reader or a publish ends with its token, or with one failure of the service that issues tokens.
+    secret = b"s" * 32
+
+    def sign(seconds):
+        rights = {"publish": ["#"], "subscribe": ["#"]}
+        claims = {"iss": "shop", "aud": "hearsay", "sub": "ann", "exp": int(time.time()) + seconds, "rights": rights}
+        text = b".".join(
+            base64.urlsafe_b64encode(json.dumps(x).encode()).strip(b"=") for x in ({"alg": "HS256"}, claims)
+        )
+        return (text + b"." + base64.urlsafe_b64encode(hmac.digest(secret, text, "sha256")).strip(b"=")).decode()
+
+    def issuer():
+        lifetimes = iter([None, 3])
+
+        def issue():
+            if seconds := next(lifetimes, 600):
+                return sign(seconds)
+            raise Thrown("Error", "the issuer is down")
+
+        return issue
+
+    Path(cluster.folder, "secret").write_bytes(secret)
+    section = '[jwt "shop"]\nissuer = shop\naudience = hearsay\nsecret-file = secret\nrights-claim = rights\n'
+    broker = retention.ruled(cluster, *free_ports(1), section).start()
+    writers, clients = ([connect(broker, forms=[form], token=issuer())[0] for form in FORMS] for _ in range(2))
+    readers = [c.follow(c.form, cursor="earliest") for c in clients]
+    finish(c.publish(c.form, "before") for c in writers)
+    assert all(reader.wait_items(1) for reader in readers)
+    expiring = sign(3)
+    assert_refused((c.follow("a") for c in connect(broker, token=lambda: expiring)), "login_refused")
+    finish(c.publish("large", "x" * 2_000_000) for c in writers)
+    finish(c.publish(c.form, "after") for c in writers)
+    assert all(reader.bodies(2) == [b"before", b"after"] for reader in readers)
+
+
+@pytest.mark.long
+@pytest.mark.both_engines
+def test_the_results_of_jobs(cluster, connect):
+    # Broken if a handler's error is not retried, counts wrongly, or does not reach the dead letter.
+    [broker] = cluster.make(1)
+    attempts = collections.defaultdict(list)
+
+    def handle(job):
+        attempts[job["topic"]].append(job["attempt"])
+        kind = job["topic"].split("/")[1]
+        if kind in ("Error", "FinalFailure"):
+            raise Thrown(kind, "no such user: ä & b")
+        if kind == "RetryLater" and len(attempts[job["topic"]]) == 1:
+            raise Thrown(kind, "50ms")
+
+    wanted = {"fine": [1], "Error": [1, 2], "FinalFailure": [1], "RetryLater": [1, 1]}
+    for c in connect(broker):
+        c.publish_batch([{"topic": f"{c}/{kind}", "body": ""} for kind in wanted]).value()
+        c.work(c.form, handle, topic=f"{c}/#", start="earliest", attempts=2, retry="100ms")
+    wait_for(lambda: len(broker.read_all("$dead/%23")) == 2 * len(FORMS), 60, "the dead letters")
+    wait_jobs_done(broker)
+    assert attempts == {f"{form}/{kind}": counts for form in FORMS for kind, counts in wanted.items()}
+    assert {m["meta"]["dead-reason"] for m in broker.read_all("$dead/%23")} == {"no such user: ä & b"}
+
+
+@pytest.mark.long
+@pytest.mark.both_engines
+def test_requests_between_all_forms(cluster, connect):
+    # Broken if concurrent requests get each other's replies, a server's error is lost, or two servers both reply.
+    [broker] = cluster.make(1)
+    clients, served = connect(broker), []
+
+    def reverse(request):
+        served.append(request["id"])
+        if not request["body"]:
+            raise Thrown("Error", "nothing to reverse")
+        return request["body"][::-1]
+
+    asked = [(c, f"ask/{s}", f"{c} {s} {n}".encode() + b"\xff") for c in clients for s in clients for n in range(2)]
+    calls = [c.request(topic, body) for c, topic, body in asked]
+    servers = [c.serve(topic, reverse) for c in clients for topic in (f"ask/{c}", "ask/😀/+")]
+    assert [reply["body"] for reply in finish(calls)] == [body[::-1] for _, _, body in asked]
+    assert_refused((c.request(f"ask/{c}", "") for c in clients), "request_failed", "nothing to reverse")
+    by_mqtt = ["mosquitto_rr", "-h", broker.ip, "-p", str(broker.port), "-t", "ask/😀/a", "-e", "mine", "-m", "abc"]
+    assert subprocess.check_output(by_mqtt, timeout=60) == b"cba\n"
+    finish([c.close() for c in clients] + servers)
+    assert len(served) == len(set(served))
+    assert len(broker.http("GET", "/groups").json()["groups"]) == len(clients) + 1
+
+
+@pytest.mark.long
+def test_brokers_are_killed_in_turn(cluster, connect):
+    # Broken if the loss of a broker costs or repeats a message, stops a worker, or leaves a watch behind.
+    brokers = cluster.make(3)
+    cluster.wait_linked()
+    clients, worked, sent = connect(*brokers), set(), []
+    readers = [c.follow(c.form, cursor="earliest") for c in clients]
+    watches = [c.watch(c.form) for c in clients]
+    for c in clients:
+        c.work(c.form, lambda job: worked.add((job["topic"], job["body"])), topic=c.form, start="earliest", lease="2s")
+    for victim in brokers:
+        for step in range(4):
+            sent.append(f"{victim.port} {step}".encode())
+            calls = [c.publish(c.form, sent[-1], acks=2, retain=True) for c in clients]
+            if step == 1:
+                victim.kill()
+            finish(calls)
+        wait_for(lambda: len(worked) == len(sent) * len(clients), 60, "all jobs")
+        victim.start()
+        cluster.wait_linked()
+    cluster.wait_equal()
+    for c, reader, watch in zip(clients, readers, watches):
+        # The victim may have stored a publish without telling its peers, so that the repeat became a second copy.
+        ids = [message["id"] for message in brokers[0].read_all(c.form)]
+        assert sorted(message["id"] for message in reader.wait_items(len(ids))) == sorted(ids)
+        assert list({message["key_hash"]: message["body"] for message in reader.items}.values()) == sent
+        wait_values(watch, {c.form: brokers[0].http("GET", f"/retained/{c}").json()["messages"][0]["body"].encode()})
+
+
+@pytest.mark.long
+def test_a_broker_that_hangs(cluster, connect):
+    # Broken if a client waits for ever on an open connection, or takes too few copies for a success.
+    hanging, healthy = cluster.make(2)
+    cluster.wait_linked()
+    clients = connect(hanging, healthy)
+    finish(c.publish(c.form, "before", acks=2) for c in clients)
+    readers = [c.follow(c.form, cursor="earliest") for c in clients]
+    assert all(reader.wait_items(1) for reader in readers)
+    hanging.pause()
+    finish(c.publish(c.form, "after") for c in clients)
+    assert_refused((c.publish("other", "x", acks=2) for c in clients), "too_few_copies", "only 1")
+    assert all(reader.bodies(2) == [b"before", b"after"] for reader in readers)
+
+
+@pytest.mark.long
+@pytest.mark.both_engines
+def test_behind_round_robin(cluster, connect):
+    # Broken if order, a lease, a result or a reply depends on the next request reaching the same broker.
+    brokers = cluster.make(3)
+    cluster.wait_linked()
+    [port] = free_ports(1)
+    lines = ["listen all", "mode http", "maxconn 200", "balance roundrobin", f"bind 127.0.0.1:{port}"]
+    lines += [f"server s{b.port} 127.0.0.1:{b.port}" for b in brokers]
+    Path(cluster.folder, "haproxy.cfg").write_text("\n".join(lines) + "\n")
+    proxy = proxies.Proxy([proxies.program("haproxy"), "-n", "200", "-f", "haproxy.cfg"], cluster.folder, port, None)
+    cluster.closers.append(proxy.stop)
+    clients, runs = connect(f"http://127.0.0.1:{port}"), []
+    bodies = [b"slow", *(b"%d" % number for number in range(6))]
+    others_have_run = threading.Event()
+
+    def handle(job):
+        runs.append((job["topic"], job["body"]))
+        if job["body"] == b"slow":
+            others_have_run.wait(90)
+            pause(6)  # longer than the lease
+
+    for c in clients:
+        c.work(c.form, handle, topic=c.form, start="earliest", lease="5s", concurrency=2)
+        c.serve(f"echo/{c}", lambda request: request["body"])
+    for body in bodies:
+        finish(c.publish(c.form, body) for c in clients)
+    wait_for(lambda: len(runs) >= len(bodies) * len(clients), 60, "the jobs beside the slow one")
+    others_have_run.set()
+    for c in clients:
+        assert c.request(f"echo/{c}", "hello").value()["body"] == b"hello"
+        assert c.follow(c.form, cursor="earliest").bodies(len(bodies)) == bodies
+    wait_jobs_done(brokers[0])
+    assert sorted(runs) == sorted((form, body) for form in FORMS for body in bodies)
+
+
+@pytest.mark.long
+def test_a_watch_across_a_partition(cluster, connect):
+    # Broken if a watch keeps a value that has lost, or one that was cleared while the watch was at another broker.
+    left, right = cluster.make(2, relays=True)
+    cluster.wait_linked()
+    for name in "limit", "cleared", "same":
+        left.publish(f"config/{name}", "1", "?acks=2", RETAIN)
+    moving, staying = ([c.watch("config/#") for c in connect(*order)] for order in ((left, right), (right,)))
+    for watch in moving + staying:
+        assert sorted(watch.wait_items(1)[0][1]) == ["config/cleared", "config/limit", "config/same"]
+    for relay in cluster.relays:
+        relay.cut()
+    wait_for(lambda: cluster.reachable(left) == cluster.reachable(right) == 1, 30, "the partition")
+    left.publish("config/limit", "loser", headers=RETAIN)
+    right.publish("config/cleared", "", headers=RETAIN)
+    right.publish("config/limit", "winner", headers=RETAIN | {"Hearsay-Lamport": "1000"})
+    assert all(watch.wait_items(2)[1][0]["config/limit"]["body"] == b"loser" for watch in moving)
+    left.kill()
+    assert all(sorted(watch.wait_items(3)[2][1]) == ["config/cleared", "config/limit"] for watch in moving)
+    for relay in cluster.relays:
+        relay.heal()
+    left.start().publish("config/healed", "1", headers=RETAIN)
+    for watch in moving + staying:
+        wait_values(watch, {"config/limit": b"winner", "config/same": b"1", "config/healed": b"1"})
+    for c in connect(right):
+        messages = c.follow("config/limit", cursor="earliest").wait_items(3)
+        assert [message["body"] for message in messages if message["outranked"]] == [b"loser"]
