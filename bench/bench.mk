@@ -88,6 +88,11 @@ bench-hooks: $(BUILD)/hearsay
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
 	bench/groups/run --build $(BUILD)
 
+#: make bench-clients       the clients for JavaScript and Python, beside the npm package nats
+.PHONY: bench-clients
+bench-clients: $(BUILD)/hearsay
+	BROKER_BIN=$< bench/clients/run $(BENCH)
+
 #   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)
 $(BUILD)/bench/jetstream/jetstream_load: $(BUILD)/bench/jetstream/jetstream_load.o $(call lib_of,server io core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
