@@ -66,6 +66,7 @@ def generate_requests(route, description):
         path, _, query = target.partition("?")
         yield "", [""], (method, target, body, headers)
         declared = [p["name"] for p in description.operation(method, path)["parameters"] if p["in"] == "query"]
+        declared = [name for name in declared if name != "watch"]  # 0.4.0 lacks it, and its answer never ends
         for name in declared + ["unknown"]:
             dice = random.Random(f"{SEED} {method} {target} {name}")
             values = ["", "%zz", "x" * 600, "1", *dice.sample(VALUES.split(), VALUES_FOR_EACH)]
