@@ -82,7 +82,7 @@ groups:
   - alert: HearsayJobsLost
     expr: max without (instance) (increase(hearsay_group_removed_total[10m])) > 0
     labels: {severity: critical}
-    annotations: {summary: "the work group {{ $labels.group }} has lost unfinished jobs"}
+    annotations: {summary: "the work group {{ $labels.group }} has lost unfinished jobs to retention, expiry or deletion"}
   - alert: HearsayJobsNearRetention
     expr: max without (instance) (hearsay_group_near_retention) > 0
     labels: {severity: critical}

@@ -4,6 +4,7 @@
 #include "automation/alarms/flaws.h"
 #include "automation/alarms/mutes.h"
 #include "automation/alarms/task.h"
+#include "automation/health/group_states.h"
 #include "automation/health/heartbeat.h"
 #include "automation/health/troubles.h"
 #include "automation/hooks/hooks.h"
@@ -19,6 +20,15 @@ check_options(const struct server *s, struct buf *problem)
     if (e == ERR_OK)
         automation_warn_of_flaws(s->config);
     return e;
+}
+
+static void
+start_alarms(struct server *s)
+{
+    if (s->engine == &engine_embedded)
+        automation_open(s);
+    else
+        group_states_open(s);
 }
 
 static void
@@ -39,6 +49,7 @@ static void
 free_state(struct server *s)
 {
     automation_free(s);
+    group_states_close(s);
     mem_free(s->fields);
     s->fields = NULL;
 }
@@ -47,7 +58,7 @@ const struct layer automation_layer = {
     .name                  = "automation",
     .routes                = &automation_routes,
     .check_options         = check_options,
-    .start                 = automation_open,
+    .start                 = start_alarms,
     .turn                  = hooks_turn,
     .tick                  = on_tick,
     .on_batch_stored       = hooks_on_batch,

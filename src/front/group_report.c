@@ -57,8 +57,8 @@ group_report_warning(const struct group *g, enum group_warning w,
     switch (w) {
     case GROUP_WARNING_LOST:
         snprintf(rest, room,
-                 "has lost %llu unfinished job%s to retention, expiry or deletion: check its "
-                 "workers, or keep messages for longer",
+                 "has lost %llu unfinished job%s so far to retention, expiry or deletion: unless "
+                 "that was intended, check its workers, or keep messages for longer",
                  (unsigned long long)s->removed, s->removed == 1 ? "" : "s");
         break;
     case GROUP_WARNING_RETENTION:

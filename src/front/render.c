@@ -141,6 +141,7 @@ find_shown_headers(struct str headers)
         struct str *first = str_eq(name, STR("content-type"))       ? &shown.type
                             : str_eq(name, STR("content-encoding")) ? &shown.encoding
                             : str_eq(name, STR("once"))             ? &shown.key
+                            : str_eq(name, STR("again-once"))       ? &shown.key
                             : str_eq(name, STR(SENDER_NAME))        ? &shown.sender
                                                                     : NULL;
         if (first && !first->p)

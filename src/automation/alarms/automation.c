@@ -516,8 +516,6 @@ are_tasks_idle(void *ctx)
 void
 automation_open(struct server *s)
 {
-    if (s->engine != &engine_embedded)
-        return;
     struct automation *all = s->automation = mem_new(sizeof *all);
     list_init(&all->sections);
     all->complete_since = MONO_NEVER;

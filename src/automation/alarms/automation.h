@@ -24,7 +24,7 @@
 
 struct server;
 
-/* Call it once the engine is open.  sections/reconciler.h adds, changes and removes sections. */
+/* Call it once the embedded engine is open.  sections/reconciler.h manages the sections. */
 void automation_open(struct server *s);
 /* Call it after the threads have stopped. */
 void automation_free(struct server *s);

@@ -9,6 +9,7 @@
 #include "front/groups.h"
 #include "io/tls.h"
 #include "server/config/disk_mark.h"
+#include "automation/health/group_states.h"
 #include "automation/health/heartbeat.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
@@ -19,8 +20,6 @@
 
 #define BROKERS "$SYS/brokers/"
 #define SECTIONS "$SYS/sections/"
-/* The alarm of 0.4.0 watches only the two trees above, and may run for the whole cluster. */
-#define GROUPS SECTIONS "group/"
 #define CERTIFICATE_MS (14 * DAY_MS)
 
 enum {
@@ -52,12 +51,13 @@ struct success {
 };
 
 struct troubles {
-    struct success  *successes;
-    size_t           success_count;
-    struct list      faults;
-    uint64_t         now_s;
-    char             self[NAME_BYTES];
-    struct heartbeat heartbeat;
+    struct success     *successes;
+    size_t              success_count;
+    struct list         faults;
+    uint64_t            now_s;
+    char                self[NAME_BYTES];
+    struct heartbeat    heartbeat;
+    struct group_states group_states;
 };
 
 #define FAULT_OF(node) LIST_OF(node, struct fault, link)
@@ -249,22 +249,23 @@ check_groups(struct troubles *t, const struct server *s)
     size_t at = 0, count = 0;
     LIST_EACH(node, &t->faults)
     {
-        count += str_starts(str_of(FAULT_OF(node)->subject), STR(GROUPS));
+        count += str_starts(str_of(FAULT_OF(node)->subject), STR(GROUP_SUBJECTS));
     }
     for (const struct group *g; (g = groups_next(server_groups(s), &at));)
         for (enum group_warning w = 0; w < GROUP_WARNINGS; w++) {
             if (group_has_figures(g) && !group_has_warning(g, w))
                 continue;
             snprintf(name, sizeof name, "%.*s", STR_ARG(group_name(g)));
-            const struct subject subject = make_subject(GROUPS, name, group_warning_name[w]);
-            struct fault        *f       = find_fault(t, subject);
+            const struct subject subject =
+                make_subject(GROUP_SUBJECTS, name, group_warning_name[w]);
+            struct fault *f = find_fault(t, subject);
             if (f) {
                 f->seen_s = t->now_s;
             } else if (group_has_figures(g) && count++ < GROUP_TROUBLES_MAX) {
                 group_report_warning(g, w, sentence);
                 note_fault(t, subject, 0, "The work group %s.", sentence);
             } else if (group_has_figures(g)) {
-                note_fault(t, (struct subject){GROUPS "others"}, 0,
+                note_fault(t, (struct subject){GROUP_SUBJECTS "others"}, 0,
                            "Further work groups have warnings: see 'hearsay groups'.");
             }
         }
@@ -332,6 +333,7 @@ open_troubles(const struct server *s, const struct cluster_member *self)
     list_init(&t->faults);
     t->now_s = 1;
     recall_troubles(t, sections_get(s, SECTION_TROUBLES, hash64(name_member(self, t->self))));
+    recall_troubles(t, group_states_recall(s));
     return t;
 }
 
@@ -346,7 +348,8 @@ has_own_trouble(struct troubles *t)
         bool                is_of_other =
             str_starts(str_of(f->subject), STR(BROKERS)) &&
             !str_starts(str_of(f->subject), str_of(make_subject(BROKERS, t->self, "").text));
-        if (f->seen_s >= f->due_s && !is_of_other && !str_starts(str_of(f->subject), STR(GROUPS)))
+        if (f->seen_s >= f->due_s && !is_of_other &&
+            !str_starts(str_of(f->subject), STR(GROUP_SUBJECTS)))
             return true;
     }
     return false;
@@ -361,7 +364,7 @@ troubles_tick(struct server *s)
     if (!server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE)
         return;
     if (!c->self_alarms && c->heartbeat_url[0] == '\0' &&
-        list_is_empty(&s->sections->records[SECTION_TROUBLES]))
+        list_is_empty(&s->sections->records[SECTION_TROUBLES]) && group_states_recall(s).n == 0)
         return;
     server_cluster(s, &view);
     struct troubles *t = s->troubles = s->troubles ? s->troubles : open_troubles(s, view.self);
@@ -375,9 +378,11 @@ troubles_tick(struct server *s)
     check_sections(t, s, &view);
     check_groups(t, s);
     list_troubles(t, &lines);
+    const struct str reported = c->self_alarms && lines.n > 0 ? buf_str(&lines) : STR("");
     if (s->engine == &engine_embedded)
-        sections_put(s, SECTION_TROUBLES, hash64(str_of(t->self)),
-                     c->self_alarms && lines.n > 0 ? buf_str(&lines) : STR(""), true);
+        sections_put(s, SECTION_TROUBLES, hash64(str_of(t->self)), reported, true);
+    else
+        group_states_update(&t->group_states, s, reported);
     buf_fini(&lines);
     if (view.ready.kind == READINESS_READY && !view.ready.is_relieved && !has_own_trouble(t))
         heartbeat_send_if_due(&t->heartbeat, s->loop, c->heartbeat_url);
@@ -415,6 +420,7 @@ troubles_free(struct server *s)
         mem_free(FAULT_OF(node));
     }
     heartbeat_fini(&s->troubles->heartbeat);
+    buf_fini(&s->troubles->group_states.before);
     mem_free(s->troubles->successes);
     mem_free(s->troubles);
     s->troubles = NULL;

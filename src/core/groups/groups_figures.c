@@ -7,8 +7,7 @@
 enum {
     STILL_S    = 2, /* without progress or leases for this long, a group stands still */
     AT_LIMIT_S = 4, /* a busy group may touch its limit for a moment */
-    /* A backlog that grows is stored again when it has grown by this part. */
-    GROWTH_PARTS = 8,
+    STORE_S    = 5, /* a backlog that grows is stored again at this interval */
 };
 
 static uint64_t
@@ -245,14 +244,16 @@ write_if_due(const struct group *g, const struct group_review *review, struct bu
 {
     const struct group_stored_figures stored = find_stored(g);
     const struct group_tally         *t      = &g->figures.tally;
-    uint64_t before = stored.progress >= g->figures.progress ? stored.backlog : 0;
-    uint64_t slack = review->is_last ? 0 : before / GROWTH_PARTS, removed = t->removed + t->missing;
+    uint64_t before  = stored.progress >= g->figures.progress ? stored.backlog : 0;
+    uint64_t removed = t->removed + t->missing;
     /* The result of a held job may be on its way with an older stamp than `progress`. */
     bool is_still = t->still_s >= STILL_S || (review->is_last && g->state[ITEM_HELD].count == 0);
     /* The next dispatcher knows the retrying jobs from the records of progress. */
     const struct group_summary *sum = &review->summary;
     uint64_t backlog                = is_still && sum->backlog > sum->retrying ? sum->backlog : 0;
-    if (removed == stored.removed && t->reported == stored.reported && backlog <= before + slack)
+    bool     is_backlog_due =
+        backlog > before && (before == 0 || review->is_last || t->still_s % STORE_S == 0);
+    if (removed == stored.removed && t->reported == stored.reported && !is_backlog_due)
         return false;
     const uint64_t numbers[] = {g->generation, g->all->nonce,      removed, t->reported, t->lost_ms,
                                 backlog,       g->figures.progress};

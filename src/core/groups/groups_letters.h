@@ -10,9 +10,27 @@
 #include "core/groups/groups.h"
 
 #define DEAD_TOPICS "$dead/"
+
+/* The header lines of a retried job, which no client can write. */
+#define AGAIN_HEADERS "again-"
+#define AGAIN_OF_HEADER "again-of: " /* the id and wall-clock time of the message that has died */
+#define AGAIN_KEY_HEADER "again-once: " /* that message's idempotency key, only for `key_hash` */
+#define AGAIN_GENERATION_HEADER "again-generation: " /* of the group, at the retry */
 /* A job whose topic is too long or too deep for "$again/NAME/TOPIC" returns on "$again/NAME", with
- * its topic in this header line.  No client can write that line. */
+ * its topic in this header line. */
 #define AGAIN_TOPIC_HEADER "again-topic: "
+
+/* Returns the rest of the first line that begins with `start`, or an empty text. */
+static inline struct str
+again_find_header(struct str headers, struct str start)
+{
+    while (headers.n > 0) {
+        struct str line = str_take_until(&headers, '\n');
+        if (str_starts(line, start))
+            return str_cut(line, start.n, line.n);
+    }
+    return STR("");
+}
 
 struct group_ledger_names {
     char name[GROUP_NAME_BYTES_MAX + 1];

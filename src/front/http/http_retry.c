@@ -36,8 +36,9 @@ struct retry {
     struct conn     *conn;
     enum retry_stage stage;
     char             name[GROUP_NAME_BYTES_MAX + 1];
-    uint64_t         ledger;  /* its id */
-    struct vector    horizon; /* covers the letters that existed at the start */
+    uint64_t         generation; /* of the group */
+    uint64_t         ledger;     /* its id */
+    struct vector    horizon;    /* covers the letters that existed at the start */
     struct mono      began_at, progress_at;
     uint64_t         retried;
     struct buf       topics;
@@ -136,6 +137,8 @@ publish_letter(struct retry *r, const struct letter *l)
     enum err    e     = ERR_LIMIT;
     buf_sayf(&topic, "$again/%s/%.*s", r->name, STR_ARG(buf_str(&l->topic)));
     render(&headers, buf_str(&l->headers));
+    if (again_find_header(buf_str(&headers), STR(AGAIN_OF_HEADER)).n > 0)
+        buf_sayf(&headers, AGAIN_GENERATION_HEADER "%llu\n", (unsigned long long)r->generation);
     if (topic_problem(buf_str(&topic))) {
         topic.n -= l->topic.n + 1;
         buf_sayf(&headers, AGAIN_TOPIC_HEADER "%.*s\n", STR_ARG(buf_str(&l->topic)));
@@ -317,6 +320,7 @@ http_retry_begin(struct conn *c, struct http_conn *h, struct str name,
         return e;
     struct retry *r = mem_new(sizeof *r);
     r->conn         = c;
+    r->generation   = group_generation(g);
     r->ledger       = hash64(ledger.name);
     r->began_at = r->progress_at = server_now(s);
     memcpy(r->name, name.p, name.n);

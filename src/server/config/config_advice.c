@@ -219,6 +219,6 @@ config_advise(const struct config *c)
     if (c->nats[0] != '\0' && strcmp(c->engine, "embedded") == 0)
         tracef(TRACE_WARN, "the option nats is ignored: add engine = jetstream to use it");
     if (c->self_alarms && strcmp(c->engine, "embedded") != 0)
-        tracef(TRACE_WARN, "jetstream: this engine has no alarms, so self-alarms is ignored; use "
-                           "heartbeat-url or the metrics");
+        tracef(TRACE_WARN, "jetstream: with this engine, self-alarms reports only work groups; "
+                           "use heartbeat-url or the metrics for the rest");
 }

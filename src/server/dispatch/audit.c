@@ -13,13 +13,12 @@ enum {
     REVIEW_MS  = 1000,
     PROBE_MS   = 30000,
     WAITING_MS = 5000, /* a group whose jobs are all younger keeps up, and needs no probe */
-    /* After an audit, a group rests for many times as long.  Beyond REST_MS_LONG, the rest grows
-     * more slowly, so that a loss is counted within a minute unless a count takes over 6 s. */
-    REST_MS          = 2000,
-    REST_FACTOR      = 20,
-    REST_MS_LONG     = 20000,
-    REST_FACTOR_LONG = 4,
-    NEAR_PERCENT     = 80, /* of a limit of retention */
+    /* After an audit, a group rests for many times as long, but at most for REST_MS_MAX.  A loss
+     * is thus counted within a minute, unless one count takes over 20 s. */
+    REST_MS      = 2000,
+    REST_FACTOR  = 20,
+    REST_MS_MAX  = 20000,
+    NEAR_PERCENT = 80, /* of a limit of retention */
     /* A fast count still sees deleted messages until the store has erased them. */
     RECOUNTS_AFTER_DELETION = 2,
 };
@@ -41,10 +40,9 @@ begin_pace(const struct server *s, struct audit_pace *pace, const struct reader 
 static void
 begin_rest(const struct server *s, struct audit_pace *pace)
 {
-    uint64_t took_ms = mono_since(server_now(s), pace->began_at);
-    pace->rests_until =
-        mono_min(mono_after(server_now(s), REST_MS + REST_FACTOR * took_ms),
-                 mono_after(server_now(s), REST_MS_LONG + REST_FACTOR_LONG * took_ms));
+    uint64_t took_ms  = mono_since(server_now(s), pace->began_at);
+    pace->rests_until = mono_min(mono_after(server_now(s), REST_MS + REST_FACTOR * took_ms),
+                                 mono_after(server_now(s), REST_MS_MAX));
 }
 
 static bool
@@ -173,7 +171,7 @@ run_probe(struct server *s, struct reader *r, struct group *g)
     struct entry       e;
     uint64_t           stamp;
     while (oldest.mark.stream == 0 && reader_pull(s, r, &e))
-        if (reader_is_job(g, &e) && !group_is_done(g, e.mark)) {
+        if (reader_is_job(s, g, &e) && !group_is_done(g, e.mark)) {
             oldest        = (struct group_job){e.mark, e.lsn, e.wall};
             pace->rule_ms = find_rule_ms(s, e.topic);
         }
@@ -200,7 +198,7 @@ run_recount(struct server *s, struct reader *r, struct group *g)
     struct reader *counter    = find_reader(s, dispatcher->worker);
     struct entry   e;
     while (reader_pull(s, r, &e))
-        r->found += reader_count_jobs(r, g, &e);
+        r->found += reader_count_jobs(s, r, g, &e);
     if (!r->is_at_end || !counter->is_at_end ||
         !server_services(s)->are_level(s, r->session, counter->session))
         return;

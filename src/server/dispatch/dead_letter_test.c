@@ -6,9 +6,11 @@
 
 #include "tests/unit.h"
 
+#include <stdio.h>
+
 #define REASON_HEADERS                                                                             \
     "meta-dead-topic: t\nmeta-dead-id: 0000000000000007-1\nmeta-dead-reason: why\n"                \
-    "meta-dead-attempts: 3\n"
+    "meta-dead-attempts: 3\ndead-again-of: 0000000000000007-1 0\n"
 
 static const char           *expected;
 static const struct services services = {.has_batches = true};
@@ -44,7 +46,18 @@ a_dead_letter_has_no_idempotency_key(void **state)
 {
     (void)state;
     expect_headers("once: 0123456789abcdef0123456789abcdef\nmeta-a: b\nretain: 1\n",
-                   "meta-a: b\n" REASON_HEADERS);
+                   "meta-a: b\n" REASON_HEADERS
+                   "dead-again-once: 0123456789abcdef0123456789abcdef\n");
+}
+
+/* Broken if one long value cost a job all of its headers. */
+static void
+a_dead_letter_keeps_the_headers_that_fit(void **state)
+{
+    static char headers[HEADERS_BYTES_MAX];
+    (void)state;
+    snprintf(headers, sizeof headers, "content-type: a/b\nmeta-long: %016300d\nmeta-a: b\n", 0);
+    expect_headers(headers, "content-type: a/b\nmeta-a: b\n" REASON_HEADERS);
 }
 
 /* Broken if a restarted broker took a dead letter for an unfinished QoS 2 publish, and so dropped
@@ -63,6 +76,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_dead_letter_has_no_idempotency_key),
+                                       cmocka_unit_test(a_dead_letter_keeps_the_headers_that_fit),
                                        cmocka_unit_test(a_dead_letter_has_no_packet_id)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

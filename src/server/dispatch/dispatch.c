@@ -254,12 +254,35 @@ reader_restore_topic(const struct group *g, struct entry *e)
     if (str_starts(e->topic, again)) {
         e->topic = str_cut(e->topic, again.n, e->topic.n);
     } else if (str_eq(e->topic, str_cut(again, 0, again.n - 1))) {
-        for (struct str rest = e->headers; rest.n > 0;) {
-            struct str line = str_take_until(&rest, '\n');
-            if (str_starts(line, STR(AGAIN_TOPIC_HEADER)))
-                e->topic = str_cut(line, sizeof AGAIN_TOPIC_HEADER - 1, line.n);
-        }
+        struct str named = again_find_header(e->headers, STR(AGAIN_TOPIC_HEADER));
+        e->topic         = named.n > 0 ? named : e->topic;
     }
+}
+
+/* Returns whether the group may meet jobs that were retried before it began anew.  A hook keeps its
+ * progress when its group begins anew. */
+static bool
+may_have_old_retries(const struct group *g)
+{
+    return group_generation(g) > 0 && !group_belongs_to_hook(g) && group_ledger(g);
+}
+
+/* Returns true for a retried job whose original runs again, because the group has begun anew. */
+static bool
+is_replayed_as_original(const struct server *s, const struct group *g, const struct entry *copy)
+{
+    struct str   of       = again_find_header(copy->headers, STR(AGAIN_OF_HEADER));
+    struct entry original = {.headers = copy->headers};
+    struct wall  since;
+    uint64_t     generation, published_ms;
+    if (!may_have_old_retries(g) || !mark_parse(str_take_until(&of, ' '), &original.mark) ||
+        !str_to_u64(of, &published_ms) ||
+        !str_to_u64(again_find_header(copy->headers, STR(AGAIN_GENERATION_HEADER)), &generation))
+        return false;
+    original.wall.ms = (int64_t)published_ms;
+    group_start(g, &since);
+    return generation < group_generation(g) && original.wall.ms >= since.ms &&
+           !server_has_removed(s, original.mark) && !entry_is_expired(&original, s->wall);
 }
 
 bool
@@ -308,7 +331,8 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
                                  .ref      = READER_REF | pool_handle(r),
                                  .lsn_hint = lsn,
                                  .only_counts =
-                                     r->kind == READER_BACKLOG || r->kind == READER_RECOUNT};
+                                     (r->kind == READER_BACKLOG || r->kind == READER_RECOUNT) &&
+                                     !may_have_old_retries(g)};
     if (from->count == 0) {
         wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         wanted.args.since = since;
@@ -382,10 +406,13 @@ reader_of_group(const struct server *s, struct group *g)
 /* A message from $again/ must match the group's filter with its original topic, because the creator
  * of the group is only known to have the right to read that filter. */
 bool
-reader_is_job(const struct group *g, struct entry *e)
+reader_is_job(const struct server *s, const struct group *g, struct entry *e)
 {
     bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it already */
+    const uint8_t *stored_topic = e->topic.p;
     reader_restore_topic(g, e);
+    if (e->topic.p != stored_topic && is_replayed_as_original(s, g, e))
+        return false;
     return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
            (is_plain || reader_wants_topic(g, e->topic));
 }
@@ -398,9 +425,9 @@ reader_note_first(struct reader *r, struct mark m)
 }
 
 uint64_t
-reader_count_jobs(struct reader *r, const struct group *g, struct entry *e)
+reader_count_jobs(const struct server *s, struct reader *r, const struct group *g, struct entry *e)
 {
-    uint64_t count = reader_is_job(g, e) + (e->live == 0 ? e->lost : 0); /* see `only_counts` */
+    uint64_t count = reader_is_job(s, g, e) + (e->live == 0 ? e->lost : 0); /* see `only_counts` */
     if (count > 0)
         reader_note_first(r, e->mark);
     return count;
@@ -415,7 +442,7 @@ read_group(struct server *s, struct reader *r, struct group *g)
         wanted = PULLS_MAX;
     while (wanted > 0 && reader_pull(s, r, &e)) {
         uint64_t jobs =
-            r->kind == READER_BACKLOG ? reader_count_jobs(r, g, &e) : reader_is_job(g, &e);
+            r->kind == READER_BACKLOG ? reader_count_jobs(s, r, g, &e) : reader_is_job(s, g, &e);
         if (jobs == 0)
             continue;
         wanted--;

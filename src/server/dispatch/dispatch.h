@@ -71,7 +71,7 @@ void dispatch_on_frame(struct server *s, const struct addr *from, struct str tex
  * The dead letter has the original headers, except for retain, expiry and those that identify the
  * original publish. Four more headers give the original topic and id, `reason`, and `attempt`, the
  * number of attempts. `reason` is copied as it is, so it must be short and contain no newline. If
- * all headers together would exceed HEADERS_BYTES_MAX, the dead letter has only those four.
+ * all headers together would exceed HEADERS_BYTES_MAX, the reason and then the others are cut.
  *
  * Returns the result of server_publish_own(): OK if the dead letter is accepted, though not yet on
  * disk, and otherwise BUSY, FULL, REFUSED or LIMIT. The function does not settle the message. The

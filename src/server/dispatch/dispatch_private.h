@@ -152,9 +152,10 @@ void reader_restore_topic(const struct group *g, struct entry *e);
 /* Returns true if one of the group's filters matches the topic. */
 bool reader_wants_topic(const struct group *g, struct str topic);
 /* Returns whether the entry is a stored message of the group, and restores its topic. */
-bool reader_is_job(const struct group *g, struct entry *e);
+bool reader_is_job(const struct server *s, const struct group *g, struct entry *e);
 /* Returns the number of jobs for which an entry of a counting reader stands. */
-uint64_t reader_count_jobs(struct reader *r, const struct group *g, struct entry *e);
+uint64_t reader_count_jobs(const struct server *s, struct reader *r, const struct group *g,
+                           struct entry *e);
 /* Adds the mark to r->firsts, unless that has one of its stream. */
 void reader_note_first(struct reader *r, struct mark m);
 

@@ -6,7 +6,9 @@ import re
 import pytest
 
 from support.cluster import wait_for
+from support.endpoint import Endpoint
 from support.groups import call, make, show, take
+from support.hooks import WATCHED, hook, start, told
 from support.house import add_user
 
 
@@ -38,6 +40,51 @@ def test_a_dead_letter_is_shown_and_comes_back_as_it_was_published(broker):
     [again] = take(broker)
     assert all(again[key] == first[key] for key in ("topic", "body_base64", "type", "encoding", "meta", "attempt"))
     assert show(broker)["dead"] == 0 and "g.dead" not in broker.cli("groups").stdout
+
+
+@pytest.mark.long
+@pytest.mark.both_engines
+def test_a_job_that_dies_twice_keeps_all_that_a_worker_sees(cluster):
+    # Broken if a retry drops the expiry, the key's hash or the sender, or a long reason displaces the metadata.
+    broker = start(cluster, '[topic "t/#"]\nsender = yes\n')
+    add_user(broker, "ann", publish=["t/#"])
+    make(broker, attempts=1)
+    headers = {"Authorization": "Bearer ann-secret", "Idempotency-Key": "k", "Content-Type": "a/b"}
+    headers |= {"Hearsay-Meta-Long": "x" * 15800, "Hearsay-Expire": "1h"}
+    assert broker.http("POST", "/topics/t/a", bytes(range(256)), headers).status == 201
+    [first] = [job] = take(broker)
+    for _ in range(2):
+        assert call(broker, "g/fail", id=job["id"], reason="x" + "%C3%A4" * 240).status == 200
+        wait_for(lambda: call(broker, "g/retry-dead").json()["retried"] == 1, what="the retry")
+        [job] = take(broker)
+        assert job.keys() == first.keys()
+        assert all(job[key] == first[key] for key in ("topic", "body_base64", "type", "meta", "sender", "key_hash"))
+    assert job["meta"]["message-expiry"] == "3600"
+    assert call(broker, "g/rewind", start="earliest").status == 200
+    assert take(broker)[0]["id"] == first["id"] and call(broker, "g/take", wait=1).status == 204
+
+
+@pytest.mark.long
+@pytest.mark.loopback_only
+@pytest.mark.both_engines
+def test_the_phone_hears_once_of_a_warning_and_of_its_end(cluster):
+    # Broken if an engine tells nobody, repeats the alarm after a restart, or shows it to a user who may not monitor.
+    phone = Endpoint(cluster)
+    broker = start(cluster, WATCHED, hook("phone", phone.url, topic="$alarms/#"))
+    add_user(broker, "lamp", subscribe=["#", "$alarms/#"])
+    make(broker, attempts=1, alarm_dead=1)
+    broker.publish("t/a", "x")
+    fail_next(broker)
+    [state] = wait_for(lambda: told(phone, "/g/dead"), 30, "the alarm")
+    assert state["message"].startswith("The work group g has 1 dead letter")
+    broker.stop()
+    broker.start()
+    path = f"/topics/$alarms/hearsay/{state['topic']}?cursor=earliest"
+    assert broker.http("GET", path, None, {"Authorization": "Bearer lamp-secret"}).status == 403
+    wait_for(lambda: show(broker).get("warnings"), 30, "the warning")
+    assert call(broker, "g/retry-dead").status == 200
+    wait_for(lambda: told(phone, "/g/dead")[-1]["state"] == "off", 30, "the all-clear")
+    assert len(broker.http("GET", path).json()["messages"]) == 2
 
 
 @pytest.mark.ci

@@ -254,4 +254,44 @@ SCENARIO(a_job_with_the_deepest_topic_comes_back)
     }
 }
 
+/* Publishes a job that dies twice, and then waits for its third run. */
+static void
+retry_one_job_twice(const char *topic)
+{
+    add_jobs(topic, 1);
+    for (int i = 0; i < 2; i++) {
+        settle_next(A, "fail?final=1");
+        world_run_for(i == 0 ? 50000 : 1000);
+        expect_text(retry(A), "1");
+    }
+}
+
+static void
+expect_one_run_after_rewind(const char *start)
+{
+    expect_http(200, A, text_of("POST /groups/g/rewind?start=%s", start), "");
+    expect_text(figures(A), "waiting=1 retrying=0 dead=0 removed=0");
+    settle_next(A, "done?");
+    expect_text(figures(A), "waiting=0 retrying=0 dead=0 removed=0");
+}
+
+SCENARIO(a_rewind_runs_a_retried_job_once)
+{
+    start_with_group(1, "30d", "");
+    retry_one_job_twice("job/x");
+    expect_one_run_after_rewind("20s");
+    for (int i = 0; i < 9; i++) /* the store can count a full segment without reading it */
+        add_jobs("other", 1000);
+    restart_broker(A);
+    expect_one_run_after_rewind("earliest");
+}
+
+SCENARIO(a_rewind_runs_the_copy_of_a_job_that_retention_has_taken)
+{
+    start_with_group(1, "2m", "");
+    retry_one_job_twice("job/x");
+    world_run_for(95000);
+    expect_one_run_after_rewind("earliest");
+}
+
 SCENARIOS_MAIN
