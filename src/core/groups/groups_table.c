@@ -634,6 +634,8 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
         g->figures.progress = r->lamport;
     group_wake(g);
     if (generation > g->generation) {
+        if (!group_is_of_hook(g)) /* a hook keeps its progress */
+            g->status = (struct group_status){.known = g->status.known, .is_counting = true};
         group_clear(g);
         vector_reset(&g->start);
         g->generation = generation;

@@ -40,7 +40,7 @@ struct retry {
     uint64_t         ledger;     /* its id */
     struct vector    horizon;    /* covers the letters that existed at the start */
     struct mono      began_at, progress_at;
-    uint64_t         retried;
+    uint64_t         retried, skipped;
     struct buf       topics;
     /* The first failure; status 0: none.  Its text is borrowed only briefly, and so is copied. */
     struct http_problem problem;
@@ -115,7 +115,10 @@ finish_retry(struct retry *r)
     if (problem.status == 0) {
         buf_sayf(&text, "{\"retried\":%llu,\"topics\":[", (unsigned long long)r->retried);
         render(&text, buf_str(&r->topics));
-        render(&text, STR("]}\n"));
+        render(&text, STR("]"));
+        if (r->skipped > 0)
+            render_count(&text, "skipped", r->skipped);
+        render(&text, STR("}\n"));
         http_reply_json(c, h, buf_str(&text));
     } else {
         buf_sayf(&text, "Stopped after %llu dead letter%s: %s%c", (unsigned long long)r->retried,
@@ -160,13 +163,42 @@ publish_letter(struct retry *r, const struct letter *l)
     return e != ERR_BUSY;
 }
 
+/* An earlier group of the same name may have had other topics. */
+static bool
+is_foreign(const struct retry *r, const struct letter *l)
+{
+    const struct group *g = groups_find(server_groups(conn_server(r->conn)), str_of(r->name));
+    struct str          filter[FILTERS_MAX];
+    if (!g)
+        return false;
+    for (uint32_t i = group_split_filter(g, filter); i-- > 0;)
+        if (l->topic.n > 0 && filter_match(filter[i], buf_str(&l->topic)))
+            return false;
+    return true;
+}
+
+/* Returns false while earlier letters are unanswered, because answers are matched in order. */
+static bool
+skip_letter(struct retry *r, const struct letter *l)
+{
+    if (r->answered < r->sent)
+        return false;
+    server_group_settle(r->conn, r->ledger, l->mark, 0, &(struct group_ending){.end = GROUP_DONE});
+    r->answered    = ++r->sent;
+    r->progress_at = now_of(r);
+    r->skipped++;
+    return true;
+}
+
 /* The ledger hands out its oldest letters first, so a take of only newer ones is the end. */
 static void
 send_batch(struct retry *r)
 {
-    while (r->sent < r->count && r->problem.status == 0)
-        if (!publish_letter(r, &r->letter[r->sent]))
+    while (r->sent < r->count && r->problem.status == 0) {
+        const struct letter *l = &r->letter[r->sent];
+        if (!(is_foreign(r, l) ? skip_letter(r, l) : publish_letter(r, l)))
             return;
+    }
     if (r->answered < r->sent)
         return;
     if (r->problem.status != 0 || (r->count == 0 && r->has_newer))

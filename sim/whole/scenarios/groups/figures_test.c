@@ -240,6 +240,22 @@ SCENARIO(a_retry_leaves_the_letters_that_die_meanwhile)
     expect_text(retry(A), "1");
 }
 
+SCENARIO(a_new_group_gets_neither_the_figures_nor_the_jobs_of_its_namesake)
+{
+    start_with_group(1, "30d", "");
+    add_jobs("job/x", 2);
+    add_jobs("$dead/g/new", 1);
+    settle_next(A, "fail?final=1");
+    expect_text(figures(A), "waiting=1 retrying=0 dead=2 removed=0");
+    expect_http(200, A, "DELETE /groups/g", "");
+    expect_http(200, A, "POST /groups/g?topic=new", "");
+    expect_text(shown(A, "waiting"), "0");
+    struct request *answer = expect_http(200, A, "POST /groups/g/retry-dead", "");
+    expect_text(member_of(answer, "retried"), "1");
+    expect_text(member_of(answer, "skipped"), "1");
+    expect_text(figures(A), "waiting=1 retrying=0 dead=0 removed=0");
+}
+
 SCENARIO(a_job_with_the_deepest_topic_comes_back)
 {
     const char *topic = "job";

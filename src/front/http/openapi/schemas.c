@@ -296,6 +296,7 @@ static const struct api_field group_figures[] = {
 
 static const struct api_field retried[] = {
     {"retried", "integer", "the number of dead letters"},
+    {"skipped?", "integer", "letters outside the group's topics"},
     {"topics", "string[]", "their topics, as far as they fit into 64 KiB"},
     {0},
 };
