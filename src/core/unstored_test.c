@@ -478,13 +478,13 @@ a_snapshot_has_the_wanted_deferred_messages(void **state)
     blob_drop(filters);
 }
 
-/* A peer's deferred message would win over a newer message or deletion. */
+/* A peer's deferred message would win over a newer deletion on the disk. */
 static void
 a_snapshot_leaves_doubtful_messages_to_the_disk(void **state)
 {
     struct unstored_fixture *f = *state;
     begin_deferring(f);
-    publish_deferred(f, "t", STATE, "newer");
+    publish_deferred(f, "u", STATE, "newer");
     turn(&f->d);
     struct batch *older = seal_at_peer(f, 2, STATE, "older");
     push_batch(f, older, PUSH_DEFERRED);
@@ -492,7 +492,26 @@ a_snapshot_leaves_doubtful_messages_to_the_disk(void **state)
     assert_string_equal(list_states(f), "n!");
     step(&f->d, &(struct fact){.kind = FACT_COMMIT});
     store_answers_all(&f->d, ERR_FULL);
+    assert_string_equal(list_states(f), "on");
+}
+
+/* Readers would get a peer's deferred message before the store has marked it as outranked. */
+static void
+a_message_that_may_lose_waits_for_the_store(void **state)
+{
+    struct unstored_fixture *f = *state;
+    begin_deferring(f);
+    publish_deferred(f, "t", STATE, "newer");
+    turn(&f->d);
+    uint64_t      lsn   = f->d.b->journal.lsn;
+    struct batch *older = seal_at_peer(f, 2, STATE, "older");
+    push_batch(f, older, PUSH_DEFERRED);
+    blob_drop(older);
+    turn(&f->d);
+    assert_int_equal(f->d.b->journal.lsn, lsn);
     assert_string_equal(list_states(f), "n");
+    store_answers_all(&f->d, ERR_OK);
+    assert_int_equal(f->d.b->journal.lsn, lsn + 1);
 }
 
 /* A waiting message would reach the wrong filter, lose its lifetime, or outlast a newer one. */
@@ -558,6 +577,8 @@ main(void)
         cmocka_unit_test_setup_teardown(waiting_retained_messages_are_limited, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(a_snapshot_has_the_wanted_deferred_messages, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_message_that_may_lose_waits_for_the_store, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(a_snapshot_leaves_doubtful_messages_to_the_disk,
                                         open_fixture, close_fixture),
