@@ -78,14 +78,14 @@ update_item_state(struct group *g, struct group_item *it)
 void
 dispatcher_update_state(struct group *g, struct group_item *it)
 {
-    struct group_item *first = ordering_first(it->order_key);
     if (!g->all->leads)
         return;
+    struct group_item *first = g->options.ordered_by > 0 ? ordering_first(it->order_key) : NULL;
     update_item_state(g, it);
     /* The first message of the key may be blocked by this one, or have just been unblocked.  No
      * other message may change its list here, because wake_delayed() may be walking along that
      * list. */
-    if (first && first != it && g->options.ordered_by > 0)
+    if (first && first != it)
         update_item_state(g, first);
 }
 
@@ -662,7 +662,7 @@ group_on_message(struct group *g, struct mark m, struct wall published, struct s
     struct group_item *it = group_item(g, m);
     if (it)
         it->is_read = true;
-    if (group_is_done(g, m))
+    if (it ? it->done : vector_has(&g->seen, m))
         return;
     it            = group_item_add(g, m);
     it->is_read   = true;
