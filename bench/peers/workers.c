@@ -44,9 +44,9 @@ struct worker {
 struct kind {
     const char *name;
     void (*make)(struct worker *); /* the queue */
-    int         make_lines;        /* of the answer */
+    long        make_lines;        /* of the answer */
     const char *publish;           /* %s: the body */
-    int         publish_lines;
+    long        publish_lines;
     void (*take)(struct worker *);
     long (*read)(struct worker *, const char *line); /* how many messages it shows to be finished */
 };
@@ -345,7 +345,7 @@ fill(const struct kind *k)
                              body); // NOLINT(clang-diagnostic-format-nonliteral)
     for (long i = 0; i < messages; i += FILL) {
         send_all(w.fd, block, n);
-        expect(&w, (long)FILL * k->publish_lines);
+        expect(&w, FILL * k->publish_lines);
     }
     fclose(w.in);
 }
