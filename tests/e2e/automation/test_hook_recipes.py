@@ -119,7 +119,8 @@ def test_readings_with_qos_0_cost_few_syncs(cluster, options, syncs_per_request)
             sensor.publish("other", "warm-up")
             pause(0.02)
         sensor.publish("t/x", "first")
-        wait_for(lambda: endpoint.requests and reports(broker)["h"]["backlog"] == 0, what="the first request")
+        wait_for(lambda: reports(broker)["h"]["sent"] == 1 and reports(broker)["h"]["backlog"] == 0, what="the first request")
+        broker.publish("other", "on disk")  # So is the hook's progress, whose sync must not count below.
         syncs, began = broker.metric("disk_syncs_total"), time.monotonic()
         for _ in range(15):
             sensor.publish("t/x", "21.5")
