@@ -68,7 +68,8 @@ class Description:
             if header.get("required") and name.lower() not in headers:
                 yield f"{where}: the header {name} is missing"
         content, media_type = response.get("content", {}), headers.get("content-type", "").partition(";")[0]
-        if "*/*" in content or not (content or body):
+        is_watch = status == 200 and "watch=" in path and media_type != "application/json"  # described only in words
+        if "*/*" in content or not (content or body) or is_watch:
             return
         if media_type not in content:
             yield f"{where}: the type {media_type!r} is not described"

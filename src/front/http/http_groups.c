@@ -52,7 +52,7 @@ enum { ID = GROUP_PARAMETERS, HOLD };
 static const struct http_param rows[] = {
     [GROUP_TOPIC] = HTTP_PARAM("topic", FILTER,
                                "up to 15 filters; a new group needs one, and they cannot change",
-                               .is_list = true),
+                               .is_list = true, .schema = "string|string[]"),
     [GROUP_START] = HTTP_PARAM("start", TEXT, "latest, earliest, a duration ago, or a time"),
     [GROUP_LEASE] =
         HTTP_PARAM("lease", TEXT, "how long a worker has for a message; 30s for a new group"),

@@ -56,14 +56,6 @@ static const struct api_answer read_answers[] = {
     {0},
 };
 
-static const struct api_answer retained_answers[] = {
-    {"200", "a page of retained messages; with watch, an endless NDJSON or SSE response",
-     API_CONTENT({JSON, "RetainedPage"}, {NDJSON, "Message|WatchMark"},
-                 {"text/event-stream", "string"}),
-     NULL},
-    {0},
-};
-
 static const struct api_answer topics_answers[] = {
     {"200", "the list of topics; with filter, a page or a subscription",
      API_CONTENT({JSON, "TopicList|Page"}, {NDJSON, "Message|StreamPosition"},
@@ -209,7 +201,10 @@ const struct api_operation api_operations[] = {
         .id        = "readRetained",
         .path_help = FILTER,
         .query     = &http_retained_params,
-        .answers   = retained_answers,
+        /* With the media types of a watch, programs with generated types would not compile. */
+        .answers = JSON_ANSWER("a page of retained messages; with watch, an endless NDJSON or SSE "
+                               "response instead",
+                               "RetainedPage"),
     },
     {
         .route     = "DELETE /retained/{filter}",

@@ -73,11 +73,6 @@ static const struct api_field latest_list[] = {
     {0},
 };
 
-static const struct api_field watch_mark[] = {
-    {"complete?", "boolean", "all present values have been sent; absent in a keep-alive"},
-    {0},
-};
-
 static const struct api_field retained_page[] = {
     {"messages", "Message[]", "sorted by topic"},
     {"next?", "string", "if there are more messages: pass it as from"},
@@ -675,7 +670,6 @@ const struct api_schema api_schemas[] = {
     {"StreamPosition", stream_position},
     {"LatestList", latest_list},
     {"RetainedPage", retained_page},
-    {"WatchMark", watch_mark},
     {"PublishLine", publish_line},
     {"Receipt", receipt},
     {"Statistics", statistics},
