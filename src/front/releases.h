@@ -2,7 +2,8 @@
  *
  * An older member skips a record that it does not know, and the brokers then disagree for good.  So
  * a member also counts while it is away.  server/sections/older.h says how a broker remembers the
- * releases of its members. */
+ * releases of its members.  With the engine `jetstream`, brokers store nothing and come and go
+ * freely, so only the running ones count. */
 #ifndef FRONT_RELEASES_H
 #define FRONT_RELEASES_H
 
@@ -10,9 +11,9 @@
 
 struct server;
 
-/* Returns NULL if all members run the release `needed` or a later one, and always with the engine
- * `jetstream`.  Otherwise it returns an error message that names the first member that is or may be
- * older, and says what to do.  The message is valid until the next call of either function. */
+/* Returns NULL if all members run the release `needed` or a later one.  Otherwise it returns an
+ * error message that names the first member that is or may be older, and says what to do.  The
+ * message is valid until the next call of either function. */
 const char *server_find_older_member(const struct server *s, enum release_number needed);
 /* Does the same, but accepts a member whose release is unknown.  Use it only for requests that
  * 0.4.0 accepts beside such a member, and for records that an older member may safely ignore. */

@@ -135,6 +135,7 @@ js_brokers_send_heartbeat(struct jetstream *js, bool is_leaving)
     addr_text(&f->self, address);
     *strrchr(address, ':') = '\0';
     buf_sayf(t, "\"rank\":%llu,", (unsigned long long)js->partners->self.rank);
+    buf_sayf(t, "\"release\":%d,", RELEASE_OWN);
     put_text(t, "\"host\":", f->host);
     buf_sayf(t, ",\"ip\":\"%s\",\"port\":%u,\"ready\":%s,\"leaves\":%s}", address, f->self.port,
              js->is_ready ? "true" : "false", is_leaving ? "true" : "false");
@@ -186,7 +187,10 @@ on_heartbeat(struct jetstream *js, uint64_t nonce, const struct json_members *m)
         endpoint_parse(api_text(m, "ip"), (uint16_t)port, &at) != ERR_OK)
         return;
     const struct addr addr   = addr_of(&at);
-    struct process    sender = {.nonce = nonce, .rank = api_number(m, "rank"), .addr = addr};
+    struct process    sender = {.nonce   = nonce,
+                                .rank    = api_number(m, "rank"),
+                                .release = api_number(m, "release"),
+                                .addr    = addr};
     snprintf(sender.host, sizeof sender.host, "%.*s", STR_ARG(host));
     if (js_partners_on_heartbeat(js, &sender, api_flag(m, "leaves")) &&
         !life_is_ending(js->server->life))

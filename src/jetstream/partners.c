@@ -61,6 +61,16 @@ process_is_reachable(const struct process *p)
     return p->silent_ticks < SILENT_TICKS;
 }
 
+const struct addr *
+js_find_older_broker(const struct server *s, enum release_number needed)
+{
+    const struct js_partners *all = s->jetstream->partners;
+    for (uint32_t i = 0; i < all->other_count; i++)
+        if (all->other[i].release < (uint64_t)needed)
+            return &all->other[i].addr;
+    return NULL;
+}
+
 static bool
 precedes(const struct process *a, const struct process *b)
 {

@@ -2,18 +2,21 @@
  *
  * A broker that has loaded the records puts the Lamport time of that moment into its heartbeats, as
  * its "rank".  The PARTNERS_MAX brokers with the lowest ranks are the partners (front/partners.h).
- * A broker of an earlier release has no rank, so nobody waits for it.
+ * A broker of an earlier release has no rank, so nobody waits for it.  The heartbeats also carry
+ * the "release", as the number of its row in releases.def.
  *
  * A frame is a NATS message on the subject "hearsay.CLUSTER.frames.TO.FROM", which has the nonces
  * of both brokers.  It is neither stored nor acknowledged. */
 #ifndef SERVER_JETSTREAM_PARTNERS_H
 #define SERVER_JETSTREAM_PARTNERS_H
 
+#include "core/types/types_release.h"
 #include "front/partners.h"
 #include "jetstream/jetstream_private.h"
 
 struct process {
     uint64_t    nonce, rank; /* the rank 0 stands for none */
+    uint64_t    release;     /* its enum release_number; 0.4.0 and earlier send none */
     struct addr addr;
     char        host[HOST_BYTES_MAX + 1];
     /* Ticks since its last heartbeat.  Unlike a time, they do not grow while this broker stands
@@ -46,6 +49,8 @@ const struct process *js_find_process(const struct jetstream *js, uint64_t nonce
 /* Has the process been heard in the last 3.5 s?  For this broker: has it had a connection? */
 bool process_is_reachable(const struct process *p);
 
+/* Implements services.find_older_broker. */
+const struct addr *js_find_older_broker(const struct server *s, enum release_number needed);
 /* Implements services.send_frame for an address from partner_address(). */
 bool js_send_frame(struct server *s, const struct addr *to, struct str text);
 /* Passes a frame to its module. */

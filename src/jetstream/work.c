@@ -213,6 +213,7 @@ const struct services jetstream_services = {
     .fetch_next        = js_fetch_next,
     .fetch_close       = js_fetch_close,
     .list_brokers      = list_brokers,
+    .find_older_broker = js_find_older_broker,
     .frame_address     = get_frame_address,
     .send_frame        = js_send_frame,
     .coordination      = get_coordination,

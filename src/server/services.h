@@ -6,6 +6,7 @@
 #ifndef SERVER_SERVICES_H
 #define SERVER_SERVICES_H
 
+#include "core/types/types_release.h"
 #include "front/partners.h"
 
 /* A session that belongs to the broker itself.  It is used with pull(), stall() and unsubscribe()
@@ -57,6 +58,9 @@ struct services {
     struct cluster_member *(*list_brokers)(const struct server *s, uint32_t *count);
     /* Returns the address under which such a broker gets and sends frames. */
     struct addr (*frame_address)(const struct cluster_member *m);
+    /* Returns the listening address of a running broker that has not shown the release `needed`
+     * or a later one, or NULL.  The embedded engine has no such function (sections/older.h). */
+    const struct addr *(*find_older_broker)(const struct server *s, enum release_number needed);
     /* Sends a frame to another broker, which may never get it.  Returns false without a route. */
     bool (*send_frame)(struct server *s, const struct addr *to, struct str text);
     void (*coordination)(const struct server *s, struct coordination *out);

@@ -9,6 +9,7 @@
 #include "server/core_access.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
+#include "server/services.h"
 
 #include <stdio.h>
 
@@ -143,9 +144,29 @@ describe_member(const struct server *s, const struct roster_member *m, enum rele
     return text;
 }
 
+/* With the engine `jetstream`, 0.4.0 does not show its release, and accepts its own features beside
+ * any broker. */
+static const char *
+find_running_broker_before(const struct server *s, enum release_number needed)
+{
+    const struct addr *older =
+        needed > RELEASE_0_4_0 ? server_services(s)->find_older_broker(s, needed) : NULL;
+    if (!older)
+        return NULL;
+    char address[ADDR_TEXT_BYTES];
+    addr_text(older, address);
+    snprintf(
+        s->sections->older_member, sizeof s->sections->older_member,
+        "the broker %s runs %s or earlier, but this needs %s at all brokers: upgrade or stop it",
+        address, releases[needed - 1].name, releases[needed].name);
+    return s->sections->older_member;
+}
+
 static const char *
 find_member_before(const struct server *s, enum release_number needed, bool unknown_is_older)
 {
+    if (server_partners(s))
+        return find_running_broker_before(s, needed);
     if (!server_broker(s) || needed <= RELEASE_0_3_0)
         return NULL;
     for (uint8_t slot = ROSTER_SELF + 1; slot < (uint8_t)MEMBERS_MAX; slot++) {

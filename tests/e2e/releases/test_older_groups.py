@@ -3,8 +3,9 @@
 import pytest
 
 from support import releases
-from support.cluster import free_ports
+from support.cluster import free_ports, wait_for
 from support.groups import call, make, take, wait_group
+from support.jetstream import needs_nats, serve
 
 
 @pytest.mark.long
@@ -36,3 +37,34 @@ def test_what_an_older_member_cannot_honour_is_refused(cluster):
         assert is_refused("g/pause") and is_refused("g/rewind", start="1h") and is_refused("h?topic=a&topic=b")
         assert call(new, "g/resume").status == 200
     assert call(new, "g/done", **lease).json()["settled"] == 1, "the older broker has handed its lease over"
+
+
+@pytest.mark.long
+@pytest.mark.loopback_only
+@needs_nats
+def test_brokers_on_jetstream_know_an_older_one(cluster):
+    # Broken if a request that 0.4.0 would ignore were accepted beside it, or were still refused after the upgrade.
+    cluster.use_servers(serve(cluster))
+    ports = free_ports(2)
+    old = cluster.add(ports[0], program=releases.build("08899128")).start()
+    new = cluster.add(ports[1]).start()
+    requests = "g/pause", "g/rewind?start=1h", "h?topic=a&topic=b", "g?alarm_dead=1"
+
+    def wait_for_members(broker, count):
+        wait_for(lambda: len(broker.http("GET", "/cluster").json()["members"]) == count, 40, f"{count} members")
+
+    wait_for_members(old, 2)
+    wait_for_members(new, 2)
+    make(new)
+    for path in requests:
+        problem = call(new, path).json()
+        assert problem.get("code") == "older_broker", problem
+        assert f":{old.port} runs 0.4.0" in problem["detail"]
+    assert call(new, "g/resume").status == 200
+
+    assert old.stop() == 0
+    wait_for_members(new, 1)
+    upgraded = cluster.add(ports[0]).start()
+    wait_for_members(new, 2)
+    assert [call(new, path).status for path in requests] == [200] * len(requests)
+    assert (upgraded.stop(), new.stop()) == (0, 0)
