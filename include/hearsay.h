@@ -262,6 +262,10 @@ enum hearsay_status hearsay_group(struct hearsay *h, const char *group,
  * 503: call again to go on trying; the library paces itself. */
 enum hearsay_status hearsay_take(struct hearsay *h, const char *group, int wait_s,
                                  struct hearsay_message *m, int *attempt);
+/* With 0, later leases do not end with the connection, so the message of a dead worker waits until
+ * its lease expires.  Use 0 behind an HTTP proxy, which may close its connection to the broker at
+ * any time.  The default is 1. */
+void hearsay_set_hold(struct hearsay *h, int hold);
 /* It is done; or comes again, as a failed attempt or not; or its lease begins anew. */
 enum hearsay_ending { HEARSAY_DONE, HEARSAY_FAIL, HEARSAY_LATER, HEARSAY_EXTEND };
 /* ms: when it comes again, or how long the new lease is; 0: as the group has it.  REFUSED with 409:

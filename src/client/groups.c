@@ -1,5 +1,5 @@
 /* groups.c - the calls of libhearsay for work groups: hearsay_group(), hearsay_take(),
- * hearsay_settle() and hearsay_fail().
+ * hearsay_set_hold(), hearsay_settle() and hearsay_fail().
  *
  * Each call is one HTTP request below /groups/NAME (docs/reference/WORK.md), sent on the handle's
  * connection for publishing.  include/hearsay.h has their contracts. */
@@ -70,13 +70,20 @@ parse_taken_message(struct hearsay *h, struct hearsay_message *m)
     return HEARSAY_OK;
 }
 
-/* Asks the broker for one message.  With hold=1, a message whose connection fails goes to another
- * worker, so handle_call() may safely repeat the request at the next broker. */
+void
+hearsay_set_hold(struct hearsay *h, int hold)
+{
+    h->leases_outlast_connection = hold == 0;
+}
+
+/* Asks the broker for one message.  A message whose connection fails goes to another worker when
+ * its lease ends, so handle_call() may safely repeat the request at the next broker. */
 static enum hearsay_status
 request_message(struct hearsay *h, const char *path, int wait_s, struct hearsay_message *m)
 {
     char                      wait[16];
-    const struct hearsay_pair param[] = {{"wait", wait}, {"hold", "1"}};
+    const struct hearsay_pair param[] = {{"wait", wait},
+                                         {"hold", h->leases_outlast_connection ? "0" : "1"}};
     struct request_call       what    = {.method = "POST", .path = path, .param = param};
     const char               *body;
     size_t                    n;

@@ -77,8 +77,9 @@ struct hearsay {
     /* ---- work groups ---- */
     struct buf given_body;                                 /* the answer that `given` points into */
     char given_group[72], given_id[40], given_attempt[24]; /* of the last message that was taken */
-    char given_token[24]; /* empty if the broker is of an older release */
-    struct page given;    /* the last message that was taken */
+    char given_token[24];           /* empty if the broker is of an older release */
+    bool leases_outlast_connection; /* see hearsay_set_hold() */
+    struct page given;              /* the last message that was taken */
 
     /* ---- subscribe ---- */
     struct line sub;

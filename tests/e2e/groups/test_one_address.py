@@ -2,11 +2,12 @@
 
 import collections
 import http.client
+import subprocess
 import threading
 
 import pytest
 
-from support.client import Client
+from support.client import Client, build_probe
 from support.cluster import Http, JsonSocket, free_ports, pause, wait_for
 from support.groups import call, make, show, take
 from support.proxies import Proxy, program
@@ -136,6 +137,20 @@ def test_the_command_works_behind_a_proxy_that_closes_its_connections(three, hap
     assert out.read_text() == "x" and broker.poll("$dead/g/#")[0] == []
     worker.signal(15)
     assert worker.end() == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("haproxy", ["option http-server-close"], indirect=True)
+def test_the_library_works_behind_a_proxy_that_closes_its_connections(three, haproxy, tmp_path):
+    # Broken if a lease ended with the proxy's connection to the broker despite hearsay_set_hold(h, 0).
+    broker = three.brokers[0]
+    make(broker, attempts=1)
+    add_jobs(broker, 5)
+    probe = build_probe("groups/worker_probe", tmp_path)
+    for _ in range(5):
+        subprocess.run([probe, f"127.0.0.1:{haproxy.port}", "g"], check=True, timeout=60)
+    wait_for(lambda: show(broker).get("backlog") == 0, 30, "an empty group")
+    assert broker.poll("$dead/g/#")[0] == []
 
 
 @pytest.mark.long
