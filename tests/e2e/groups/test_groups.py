@@ -364,6 +364,16 @@ def test_a_command_may_take_longer_than_a_short_lease(broker, tmp_path):
 
 
 @pytest.mark.long
+def test_the_job_of_a_killed_worker_does_not_wait_for_its_lease(broker):
+    # Broken if the grace of `hearsay work` never ended.
+    make(broker, lease="1h", retry="0s")
+    broker.publish("t/a", "x")
+    worker = Client("work", "--port", str(broker.port), "--group", "g", "--", "sh", "-c", "sleep 0.2; kill -9 $PPID")
+    assert worker.end() == 1
+    assert [m["attempt"] for m in take(broker, wait=20)] == [2]
+
+
+@pytest.mark.long
 @pytest.mark.both_engines
 def test_a_running_command_outlasts_a_restart(broker, tmp_path):
     # Broken if a restart gave a message to a second worker while the first one's command was running,
