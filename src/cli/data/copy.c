@@ -30,6 +30,9 @@
 #define NAME "copy"
 #define OF TARGET_COPY_OF
 #define TIME "copy-time"
+/* The copy of an outranked message would replace the winner, so its flag "retain" moves to this
+ * meta entry.  The checksum counts both alike, because each broker marks different messages. */
+#define RETAIN "copy-retain"
 
 static const struct option_row rows[] = {
     {"from", OPTION_TEXT, NULL, "URL", "the source broker"},
@@ -132,6 +135,12 @@ static const char *const carried[] = {
 };
 enum { CARRIED = sizeof carried / sizeof *carried };
 
+static bool
+is_retain(const char *key)
+{
+    return key && strcmp(key, "retain") == 0;
+}
+
 /* Opens the message's meta object as `meta`.  Returns NULL if the message has none. */
 static const struct json_value *
 meta_of(const struct source_message *m, struct view *meta)
@@ -147,11 +156,15 @@ add_sum(struct copy *c, struct sum *sum, const struct source_message *m)
     struct hash128 hash;
     uint64_t       half[2];
     buf_reset(&c->text);
-    for (size_t i = 0; i < CARRIED; i++)
-        if (carried[i] && view_get(&m->view, carried[i]))
-            add_text(&c->text, str_of(carried[i]), view_get(&m->view, carried[i]));
+    for (size_t i = 0; i < CARRIED; i++) {
+        const struct json_value *value = carried[i] ? view_get(&m->view, carried[i]) : NULL;
+        if (!value && is_retain(carried[i]) && meta_of(m, &meta))
+            value = view_get(&meta, RETAIN);
+        if (value)
+            add_text(&c->text, str_of(carried[i]), value);
+    }
     for (uint32_t i = 0; meta_of(m, &meta) && i < meta.all.count; i++)
-        if (!is_copy_meta(meta.all.at[i].key))
+        if (!is_copy_meta(meta.all.at[i].key) && !str_eq(meta.all.at[i].key, STR(RETAIN)))
             add_text(&c->text, meta.all.at[i].key, &meta.all.at[i].value);
     const struct str text = buf_str(&c->text);
     hash                  = hash128(&text, 1);
@@ -299,10 +312,11 @@ write_line(struct copy *c, const struct source_message *m)
 {
     struct view meta;
     bool        has_meta = meta_of(m, &meta) != NULL;
+    bool        has_lost = view_get(&m->view, "outranked") != NULL;
     buf_reset(&c->line);
     buf_append(&c->line, STR("{"));
     for (size_t i = 0; i < CARRIED; i++)
-        if (carried[i] && view_get(&m->view, carried[i]))
+        if (carried[i] && view_get(&m->view, carried[i]) && !(has_lost && is_retain(carried[i])))
             append_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
     buf_append(&c->line, STR(",\"meta\":{"));
     for (uint32_t i = 0; has_meta && i < meta.all.count; i++)
@@ -311,6 +325,8 @@ write_line(struct copy *c, const struct source_message *m)
     append_member(&c->line, STR(OF), view_get(&m->view, "id"));
     const struct json_value *time = has_meta ? view_get(&meta, TIME) : NULL;
     append_member(&c->line, STR(TIME), time ? time : view_get(&m->view, "time"));
+    if (has_lost && !(has_meta && view_get(&meta, RETAIN)))
+        buf_append(&c->line, STR(",\"" RETAIN "\":\"true\""));
     buf_append(&c->line, STR("}}"));
     return buf_str(&c->line);
 }

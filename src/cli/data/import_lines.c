@@ -5,6 +5,7 @@
 #include "cli/data/import_table.h"
 #include "cli/lines.h"
 #include "cli/print/progress.h"
+#include "cli/print/view.h"
 #include "cli/stop.h"
 #include "cli/data/target.h"
 
@@ -56,6 +57,29 @@ is_message(struct str line)
     return str_trim(line).n > 0 && !str_starts(line, STR("{\"gap\":"));
 }
 
+/* An outranked message is published without being retained, or it would replace the winner. */
+static int
+put_object(struct import *i, struct str line)
+{
+    struct view object;
+    if (!str_holds(line, STR("\"outranked\"")) || !view_open(&object, line))
+        return target_put(&i->to, i->number, line);
+    const struct json_value *outranked = view_get(&object, "outranked");
+    const struct json_value *retain    = view_get(&object, "retain");
+    if (!outranked || outranked->kind != JSON_KIND_TRUE || !retain ||
+        retain->kind != JSON_KIND_TRUE)
+        return target_put(&i->to, i->number, line);
+    size_t     at = (size_t)(retain->raw.p - line.p);
+    struct buf changed;
+    buf_init(&changed, 0);
+    buf_append(&changed, str_cut(line, 0, at));
+    buf_append(&changed, STR("false"));
+    buf_append(&changed, str_cut(line, at + retain->raw.n, line.n));
+    int code = target_put(&i->to, i->number, buf_str(&changed));
+    buf_fini(&changed);
+    return code;
+}
+
 static int
 import_objects(struct import *i, struct lines *in)
 {
@@ -75,7 +99,7 @@ import_objects(struct import *i, struct lines *in)
             continue;
         }
         if (e == ERR_OK && is_message(line))
-            code = target_put(&i->to, i->number, line);
+            code = put_object(i, line);
         if (e == ERR_LIMIT) {
             fprintf(stderr, "hearsay " NAME ": line %llu is longer than 32 MiB\n",
                     (unsigned long long)i->number);

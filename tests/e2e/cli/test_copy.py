@@ -93,3 +93,27 @@ def test_what_cannot_be_stored(cluster):
 def test_brokers_that_are_none(args, why):
     done = hearsay("copy", *args)
     assert done.returncode == 2 and why in done.stderr, done.stderr
+
+
+@pytest.mark.long
+def test_an_outranked_message_stays_a_loser(cluster):
+    # Broken if a copy or an import ends with the retained values that have lost in a partition.
+    left, right = cluster.make(2, relays=True)
+    cluster.wait_linked()
+    for relay in cluster.relays:
+        relay.cut()
+    wait_for(lambda: cluster.reachable(left) == cluster.reachable(right) == 1, 30, "the partition")
+    for topic, winner, loser in ("both", "win", "lose"), ("cleared", "", "lose"), ("kept", "win", ""):
+        left.publish(topic, winner, headers={"Hearsay-Retain": "1", "Hearsay-Lamport": "1000"})
+        right.publish(topic, loser, headers={"Hearsay-Retain": "1"})
+    for relay in cluster.relays:
+        relay.heal()
+    wait_for(lambda: len(left.read_all()) == 6, 30, "the losers")
+    copied, imported = apart(cluster), apart(cluster)
+    copy(left, copied)
+    assert hearsay("import", "--port", str(imported.port), stdin=export(left)).returncode == 0
+    for broker in left, copied, imported:
+        values = broker.http("GET", "/retained/%23").json()["messages"]
+        assert {m["topic"]: m["body"] for m in values} == {"both": "win", "kept": "win"}
+        assert len(broker.read_all()) == 6
+    assert "0 copied now; 6 messages are the same" in copy(right, copied)
