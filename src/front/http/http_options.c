@@ -180,6 +180,19 @@ may_be_context(struct str name)
     return name.n > 3 && (name.p[2] == '-' || (name.p[0] | 0x20) == 't');
 }
 
+/* A trace's state may be split over several headers (W3C Trace Context, "tracestate Header"). */
+static void
+add_later_states(const struct http_headers *headers, uint32_t first, struct buf *out)
+{
+    for (uint32_t i = first + 1; i < headers->count; i++) {
+        if (!str_eq_nocase(headers->at[i].name, STR("tracestate")) ||
+            context_kind_of(headers->at[i].name, headers->at[i].value) == CONTEXT_NONE)
+            continue;
+        render(out, STR(","));
+        add_value(out, headers->at[i].value);
+    }
+}
+
 /* Appends the headers of context.h as meta, except those whose names are taken. */
 static void
 add_context(const struct http_headers *headers, struct buf *out)
@@ -194,6 +207,8 @@ add_context(const struct http_headers *headers, struct buf *out)
             has_line(str_cut(buf_str(out), 0, before), str_cut(buf_str(out), before, out->n));
         render(out, STR(": "));
         add_value(out, headers->at[i].value);
+        if (!is_taken && str_eq_nocase(headers->at[i].name, STR("tracestate")))
+            add_later_states(headers, i, out);
         render(out, STR("\n"));
         if (is_taken || out->n > CONTEXT_HEADERS_BYTES_MAX)
             out->n = before;
