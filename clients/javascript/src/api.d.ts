@@ -148,7 +148,7 @@ export interface ServeOptions extends Pick<WorkOptions, "concurrency" | "signal"
 /** A client of a cluster. The client stays with one broker until that broker fails, and then moves to the next. */
 export class Client {
   /** @param brokers one or more URLs; "http://127.0.0.1:3000" by default */
-  constructor(brokers?: string | string[], options?: ClientOptions);
+  constructor(brokers?: string | URL | (string | URL)[], options?: ClientOptions);
   /** Resolves when the message is stored. If the outcome is unknown, the client repeats the publish with its key. */
   publish(topic: string, body: Body, options?: PublishOptions & Abortable): Promise<Receipt>;
   /** Publishes many messages with few requests. A batch is not atomic: see HearsayError.unconfirmed. */

@@ -7,6 +7,7 @@ import {toBase64} from "./wire.js";
 
 const SILENCE_MS = 10_000; // a broker whose answer is this late counts as lost
 const UPLOAD_BYTES_PER_MS = 20; // fetch does not report the progress of an upload, so the client assumes this rate
+const PROBE_MS = 2000; // the longest wait for /readyz
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 2000;
 
@@ -18,6 +19,12 @@ const PAUSE_MS_MAX = 2000;
  * @property {number} [waitMs] how long a healthy broker may stay silent
  */
 
+/** @param {number} timeout */
+export function checkTimeout(timeout) {
+  if (typeof timeout !== "number" || !(timeout > 0))
+    throw new RangeError(`timeout is ${timeout}: give a positive number of milliseconds`);
+}
+
 export class Brokers {
   index = 0;
   /** The brokers whose failure has been reported, and that have not answered since. @type {Set<string>} */
@@ -26,15 +33,15 @@ export class Brokers {
   login;
   #options;
 
-  /** @param {string | string[]} urls @param {api.ClientOptions} options */
+  /** @param {string | URL | (string | URL)[]} urls @param {api.ClientOptions} options */
   constructor(urls, options) {
-    this.urls = [urls].flat().map(url => url.replace(/\/+$/, ""));
+    this.urls = [urls].flat().map(url => String(url).replace(/\/+$/, ""));
     if (this.urls.length === 0 || !this.urls.every(url => /^https?:\/\/[^@?#,\s]+$/.test(url) && new URL(url)))
       throw new TypeError('give each broker as a URL such as "http://127.0.0.1:3000", and a login in the options');
     this.#options = options;
     this.canRenewLogin = typeof options.token === "function";
     this.timeout = options.timeout ?? 30_000;
-    if (!(this.timeout > 0)) throw new RangeError(`timeout is ${this.timeout}: give a positive number of milliseconds`);
+    checkTimeout(this.timeout);
     this.fetch = options.fetch ?? fetch;
     this.report = options.onError ?? (error => console.warn("hearsay:", error.message, error.cause ?? ""));
   }
@@ -68,9 +75,18 @@ export class Brokers {
    */
   async *stream(connect, signal) {
     const attempts = new Attempts(this, signal);
+    /** The brokers that answer a watch with a page. @type {Set<number>} */
+    const older = new Set();
     while (!signal?.aborted) {
+      const {index} = this;
       try {
         for await (const lines of attempts.send({...connect(), waitMs: 15_000})) {
+          if (lines[0].messages) {
+            const status = older.add(index).size < this.urls.length ? 503 : undefined;
+            throw new HearsayError("older_broker", "this broker is too old for watch(): upgrade it", {status});
+          }
+          if (lines.some(line => !line.topic && !line.gap) && (await this.leaveIfUnready(index, signal, older))) break;
+          older.delete(index);
           attempts.reset();
           for (const line of lines) if (!signal?.aborted) yield line;
         }
@@ -78,6 +94,40 @@ export class Brokers {
       } catch (error) {
         if (!signal?.aborted) await attempts.recover(error);
       }
+    }
+  }
+
+  /**
+   * Moves to a ready broker if this one is not ready, and returns true if it has moved.
+   * A broker that has a full disk or is catching up still answers readers and workers, but lacks messages.
+   * @param {number} index @param {AbortSignal} [signal] @param {Set<number>} [unfit]
+   */
+  async leaveIfUnready(index, signal, unfit) {
+    const others = [...this.urls.keys()].filter(other => other !== index && !unfit?.has(other));
+    if (others.length === 0 || (await this.#probe(index, signal)) !== 503) return false;
+    for (const other of others) {
+      if ((await this.#probe(other, signal)) !== 200) continue;
+      if (this.index !== other)
+        this.report(new HearsayError("not_ready", `${this.urls[index]} is not ready; moving to ${this.urls[other]}`));
+      this.index = other;
+      return true;
+    }
+    return false;
+  }
+
+  /** Returns the status of /readyz, if the broker answers. @param {number} index @param {AbortSignal} [signal] */
+  async #probe(index, signal) {
+    const {fetch, urls} = this;
+    const scope = new Scope(signal);
+    scope.limit(PROBE_MS);
+    try {
+      const response = await fetch(`${urls[index]}/readyz`, {signal: scope.signal});
+      await response.text(); // keeps the connection usable
+      return response.status;
+    } catch {
+      return undefined;
+    } finally {
+      scope.abort();
     }
   }
 }

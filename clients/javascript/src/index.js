@@ -9,13 +9,15 @@ import {Worker} from "./worker.js";
 
 export {FinalFailure, HearsayError, RetryLater} from "./errors.js";
 
+const PUBLISH_OPTIONS = ["key", "acks", "retain", "type", "meta", "expire", "delay"];
+
 /** @implements {api.Client} */
 export class Client {
   #brokers;
   #publisher;
   #requests;
 
-  /** @param {string | string[]} brokers @param {api.ClientOptions} options */
+  /** @param {string | URL | (string | URL)[]} brokers @param {api.ClientOptions} options */
   constructor(brokers = "http://127.0.0.1:3000", options = {}) {
     this.#brokers = new Brokers(brokers, options);
     this.#publisher = new Publisher(this.#brokers);
@@ -24,6 +26,9 @@ export class Client {
 
   /** @type {api.Client["publish"]} */
   async publish(topic, body, {signal, ...options} = {}) {
+    // A misspelt `acks` or `key` would go unnoticed until a message is lost or repeated.
+    const unknown = Object.keys(options).find(name => !PUBLISH_OPTIONS.includes(name));
+    if (unknown) throw new TypeError(`publish() has no option "${unknown}": use ${PUBLISH_OPTIONS.join(", ")}`);
     const [receipt] = await this.#publisher.publish([{...options, topic, body}], signal);
     return receipt;
   }

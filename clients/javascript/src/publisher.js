@@ -4,11 +4,12 @@
 /** @import {Brokers} from "./brokers.js" */
 import {Attempts} from "./brokers.js";
 import {HearsayError, isTransient, refusal} from "./errors.js";
-import {encodeDraft, randomId} from "./wire.js";
+import {encodeDraft, encodeDuration, randomId} from "./wire.js";
 
 // A browser reads no receipts while it sends, so a much larger request could block both sides.
 const REQUEST_LINES_MAX = 1000;
 const REQUEST_CHARACTERS = 256 * 1024;
+const COPIES_WAIT_MS_MAX = 5000;
 
 /** @typedef {{draft: api.Draft, key?: string, receipt?: api.Receipt}} Entry */
 
@@ -61,7 +62,9 @@ export class Publisher {
     }
     const errors = [];
     let answered = 0;
-    for await (const answers of attempts.send({path: "/topics", body, type: "application/x-ndjson"})) {
+    // The broker has to report missing copies before the client gives up.
+    const wait = encodeDuration(Math.max(1, Math.min(COPIES_WAIT_MS_MAX, (attempts.deadline - performance.now()) / 2)));
+    for await (const answers of attempts.send({path: `/topics?timeout=${wait}`, body, type: "application/x-ndjson"})) {
       for (const answer of answers.slice(0, sent - answered)) {
         const error = this.#record(entries[answered++], answer);
         if (error) errors.push(error);

@@ -42,6 +42,9 @@ function refuseGap({stream, from, to}) {
  * @param {Brokers} brokers @param {string} filter @param {AbortSignal} [signal]
  */
 export async function* watch(brokers, filter, signal) {
+  // A URL's path cannot end in "." or "..".
+  if (typeof filter !== "string" || ["", ".", ".."].includes(filter))
+    throw new TypeError(`cannot watch ${JSON.stringify(filter)}: give one filter, such as "config/#"`);
   /** @type {Map<string, Message>} */
   let values = new Map();
   /** The map that the consumer has. @type {typeof values | undefined} */
@@ -51,7 +54,6 @@ export async function* watch(brokers, filter, signal) {
     return {path: `/retained/${encodeURIComponent(filter)}?watch=1`};
   };
   for await (const line of brokers.stream(connect, signal)) {
-    if (line.messages) throw new HearsayError("older_broker", "this broker is too old for watch(): upgrade it");
     if (line.complete) {
       const topics = new Set([...values.keys(), ...(shown?.keys() ?? [])]);
       const changed = [...topics].filter(topic => values.get(topic)?.id !== shown?.get(topic)?.id);

@@ -4,6 +4,7 @@
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
 /** @import {Publisher} from "./publisher.js" */
+import {checkTimeout} from "./brokers.js";
 import {describe, FinalFailure, HearsayError} from "./errors.js";
 import {subscribe} from "./reader.js";
 import {Scope} from "./scope.js";
@@ -33,6 +34,7 @@ class Inbox {
       }
     } catch (error) {
       this.scope.abort();
+      if (error instanceof HearsayError) error.message = `cannot read "${topic}": ${error.message}`;
       for (const {reject} of this.waiting.values()) reject(error);
     }
   }
@@ -54,6 +56,7 @@ export class Requests {
 
   /** @type {api.Client["request"]} */
   async request(topic, body, {timeout = this.#brokers.timeout, type, meta, signal} = {}) {
+    checkTimeout(timeout);
     const id = randomId();
     const expire = timeout < Infinity ? `${Math.ceil(timeout / 1000)}s` : undefined;
     meta = {...meta, "response-topic": this.#replyTopic, "correlation-data": id};
@@ -108,9 +111,12 @@ export class Requests {
       body = describe(cause);
       meta.error = "1";
     }
-    // Another attempt would repeat the handler's effects, only to be refused again.
-    await this.#publisher.publish([{topic, body, meta, expire: "1m"}]).catch(error => {
-      throw error.code === "unavailable" ? error : new FinalFailure(describe(error));
+    await this.#publisher.publish([{topic, body, meta, expire: "1m"}]).catch(async error => {
+      if (error.code === "unavailable") throw error;
+      const failure = {topic, body: describe(error), meta: {...meta, error: "1"}, expire: "1m"};
+      await this.#publisher.publish([failure]).catch(this.#brokers.report);
+      // Another attempt would repeat the handler's effects, only to be refused again.
+      throw new FinalFailure(describe(error));
     });
   }
 }

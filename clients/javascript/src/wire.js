@@ -2,6 +2,8 @@
 
 /** @import * as api from "./api.js" */
 
+const NOT_JSON = [Blob, Promise, Map, Set]; // JSON.stringify() turns these into {}
+
 /** @implements {api.Message} */
 export class Message {
   #base64;
@@ -60,7 +62,7 @@ export function encodeDraft({topic, body, acks, retain, type, meta, expire, dela
     line.body = body;
   } else if (ArrayBuffer.isView(body)) {
     line.body_base64 = toBase64(new Uint8Array(body.buffer, body.byteOffset, body.byteLength));
-  } else if (body === undefined || body instanceof Blob || body instanceof Promise) {
+  } else if (body === undefined || NOT_JSON.some(kind => body instanceof kind)) {
     throw new TypeError(`the body for ${topic} is ${body}: pass a string, a Uint8Array, or a value for JSON`);
   } else {
     line.body = JSON.stringify(body);

@@ -43,6 +43,7 @@ export class Worker {
     const take = {path: `${this.#path}/take`, body: `wait=${TAKE_WAIT_S}`, waitMs: TAKE_WAIT_S * 1000};
     while (!stopping.aborted) {
       const answer = await this.#brokers.call(take, stopping);
+      if (!answer) await this.#brokers.leaveIfUnready(this.#brokers.index, stopping);
       for (const line of answer?.messages ?? []) await this.#runJob(line, stopping);
     }
   }

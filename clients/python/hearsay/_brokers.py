@@ -8,7 +8,7 @@ import random
 import re
 import ssl
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Sequence
 from contextlib import aclosing, closing, suppress
 from typing import Any, NamedTuple, TypeAlias
 
@@ -20,6 +20,7 @@ from ._wire import Line
 
 SILENCE_S = 10  # a broker whose answer is this late counts as lost
 PING_S = 15  # a stream has a line at least this often
+PROBE_S = 2  # the longest wait for /readyz
 UPLOAD_BYTES_PER_S = 20_000  # the slowest link for which a large request gets enough time
 PAUSE_S_MIN, PAUSE_S_MAX = 0.05, 2
 
@@ -36,6 +37,11 @@ class Call(NamedTuple):
 async def resolve(result: object) -> Any:
     """Returns the result of a callback, which may be a plain function or a coroutine function."""
     return await result if inspect.isawaitable(result) else result
+
+
+def check_timeout(timeout: object) -> None:
+    if not (isinstance(timeout, (int, float)) and timeout > 0):
+        raise ValueError(f"timeout is {timeout!r}: give a positive number of seconds")
 
 
 class Login:
@@ -70,8 +76,7 @@ class Brokers:
         self.urls = [url.rstrip("/") for url in ([urls] if isinstance(urls, str) else urls)]
         if not self.urls or not all(re.fullmatch(r"https?://[^@?#,\s]+", url) for url in self.urls):
             raise ValueError('give each broker as a URL such as "http://127.0.0.1:3000", and a login as arguments')
-        if not timeout > 0:
-            raise ValueError(f"timeout is {timeout}: give a positive number of seconds")
+        check_timeout(timeout)
         self.login, self.timeout = login, timeout
         self.index = 0
         self.failing: set[str] = set()  # brokers whose failure has been logged, and that have not answered since
@@ -95,15 +100,49 @@ class Brokers:
     async def stream(self, connect: Callable[[], Call]) -> AsyncGenerator[Line, None]:
         """Yields the lines of an endless answer, and calls connect() for each connection."""
         attempts = Attempts(self, math.inf)
+        older: set[int] = set()  # brokers that answer a watch with a page
         while True:
+            index = self.index
             try:
                 async with aclosing(attempts.send(connect()._replace(wait_s=PING_S))) as lines:
                     async for line in lines:
+                        if "messages" in line:
+                            older.add(index)
+                            status = 503 if len(older) < len(self.urls) else None
+                            raise HearsayError("older_broker", "this broker is too old for watch(): upgrade it", status)
+                        if "topic" not in line and "gap" not in line and await self.leave_if_unready(index, older):
+                            break
+                        older.discard(index)
                         attempts.reset()
                         yield line
                 await asyncio.sleep(PAUSE_S_MIN)
             except HearsayError as error:
                 await attempts.recover(error)
+
+    async def leave_if_unready(self, index: int, unfit: Container[int] = ()) -> bool:
+        """Moves to a ready broker if this one is not ready, and returns True if it has moved.
+
+        A broker that has a full disk or is catching up still answers readers and workers, but lacks messages.
+        """
+        others = [other for other in range(len(self.urls)) if other != index and other not in unfit]
+        if others and await self._probe(index) == 503:
+            for other in others:
+                if await self._probe(other) == 200:
+                    if self.index != other:
+                        log.warning("%s is not ready; moving to %s", self.urls[index], self.urls[other])
+                    self.index = other
+                    return True
+        return False
+
+    async def _probe(self, index: int) -> int | None:
+        """Returns the status of /readyz, or None if the broker does not answer."""
+        request = self.http.build_request("HEAD", f"{self.urls[index]}/readyz", timeout=PROBE_S)
+        try:
+            with closing(Exchange(self.http, request)) as exchange:
+                await exchange.read()
+        except HearsayError as error:
+            return error.status
+        return 200
 
 
 class Attempts:
@@ -119,12 +158,16 @@ class Attempts:
         self._failures = self._refused_logins = 0
         self._deadline = time.monotonic() + self._timeout
 
+    @property
+    def remaining_s(self) -> float:
+        return self._deadline - time.monotonic()
+
     async def send(self, call: Call) -> AsyncGenerator[Line, None]:
         """Sends the call to the current broker, and yields the lines of its answer."""
         brokers = self._brokers
         self._index = brokers.index
         url = brokers.urls[self._index]
-        remaining_s = self._deadline - time.monotonic()
+        remaining_s = self.remaining_s
         connect_s = min(SILENCE_S, remaining_s)
         silence_s = min(SILENCE_S + call.wait_s + len(call.body) / UPLOAD_BYTES_PER_S, remaining_s)
         self._login = await brokers.login.header(connect_s)

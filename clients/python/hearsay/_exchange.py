@@ -59,7 +59,8 @@ class Exchange:
 
 async def read_refusal(response: httpx.Response) -> HearsayError:
     status = response.status_code
-    if not response.headers.get("Content-Type", "").startswith("application/problem+json"):
+    is_problem = response.headers.get("Content-Type", "").startswith("application/problem+json")
+    if not is_problem or response.request.method == "HEAD":
         return HearsayError("http_error", f"status {status} from a proxy or another server", status)
     problem = json.loads(await response.aread())
     return HearsayError(problem["code"], problem["detail"], status)

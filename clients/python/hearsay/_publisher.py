@@ -6,11 +6,12 @@ from dataclasses import dataclass, replace
 
 from ._brokers import Attempts, Brokers, Call
 from ._errors import HearsayError
-from ._wire import Draft, Line, Receipt, encode_draft
+from ._wire import Draft, Line, Receipt, encode_draft, encode_duration
 
 # httpx reads no receipts while it sends, so a much larger request could block both sides.
 REQUEST_LINES_MAX = 1000
 REQUEST_BYTES = 256 * 1024
+COPIES_WAIT_S_MAX = 5
 
 
 @dataclass(slots=True)
@@ -72,7 +73,9 @@ class Publisher:
             if len(body) >= REQUEST_BYTES:
                 break
         unanswered, errors = sent[::-1], []
-        async for answer in attempts.send(Call("/topics", bytes(body), "application/x-ndjson")):
+        # The broker has to report missing copies before the client gives up.
+        wait = encode_duration(max(0.001, min(COPIES_WAIT_S_MAX, attempts.remaining_s / 2)))
+        async for answer in attempts.send(Call(f"/topics?timeout={wait}", bytes(body), "application/x-ndjson")):
             if unanswered and (error := unanswered.pop().record(answer)):
                 errors.append(error)
         if unanswered:

@@ -44,6 +44,8 @@ def refuse_gap(gap: Gap) -> None:
 
 async def watch(brokers: Brokers, filter: str) -> AsyncGenerator[Update, None]:
     """A watch has no cursor. Each connection begins with a snapshot, which replaces the values once it is complete."""
+    if not isinstance(filter, str) or filter in ("", ".", ".."):  # a URL's path cannot end in these dots
+        raise ValueError(f'cannot watch {filter!r}: give one filter, such as "config/#"')
     values: dict[str, Message] = {}
     shown: dict[str, Message] | None = None  # the mapping that the consumer has
 
@@ -54,8 +56,6 @@ async def watch(brokers: Brokers, filter: str) -> AsyncGenerator[Update, None]:
 
     async with aclosing(brokers.stream(connect)) as lines:
         async for line in lines:
-            if "messages" in line:
-                raise HearsayError("older_broker", "this broker is too old for watch(): upgrade it")
             if "complete" in line:
                 old = shown or {}
                 changed = [topic for topic in values | old if id_of(values.get(topic)) != id_of(old.get(topic))]

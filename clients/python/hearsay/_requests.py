@@ -8,10 +8,11 @@ import asyncio
 import math
 import re
 import secrets
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ._brokers import Brokers, resolve
+from ._brokers import Brokers, check_timeout, resolve
 from ._errors import FinalFailure, HearsayError, closed_error, describe, log
 from ._publisher import Publisher
 from ._reader import subscribe
@@ -28,11 +29,14 @@ class Inbox:
         self.reader = asyncio.create_task(self._read(brokers, topic))
 
     async def _read(self, brokers: Brokers, topic: str) -> None:
-        async for line in subscribe(brokers, topic):
-            if not self.opened.done():
-                self.opened.set_result(None)
-            if reply := self.waiting.pop(line.get("meta", {}).get("correlation-data"), None):
-                reply.set_result(Message.decode(line))
+        try:
+            async for line in subscribe(brokers, topic):
+                if not self.opened.done():
+                    self.opened.set_result(None)
+                if reply := self.waiting.pop(line.get("meta", {}).get("correlation-data"), None):
+                    reply.set_result(Message.decode(line))
+        except HearsayError as error:
+            raise HearsayError(error.code, f'cannot read "{topic}": {error.message}', error.status) from error
 
     async def wait(self, future: asyncio.Future[Any]) -> None:
         """Waits for the future, unless the subscription fails first."""
@@ -55,6 +59,7 @@ class Requests:
             await asyncio.gather(self._inbox.reader, return_exceptions=True)
 
     async def request(self, draft: Draft, timeout: float) -> Message:
+        check_timeout(timeout)
         if not self._inbox or self._inbox.reader.done():
             self._inbox = Inbox(self._brokers, self._reply_topic)
         inbox, id = self._inbox, secrets.token_hex(16)
@@ -95,6 +100,8 @@ class Requests:
         except Exception as error:
             if isinstance(error, HearsayError) and error.is_transient:
                 raise
+            with suppress(HearsayError):
+                await self._publisher.publish([Draft(topic, describe(error), meta=meta | {"error": "1"}, expire="1m")])
             # Another attempt would repeat the handler's effects, only to be refused again.
             raise FinalFailure(describe(error)) from error
 

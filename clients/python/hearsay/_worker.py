@@ -41,6 +41,8 @@ class Worker:
         take = Call(f"{self._path}/take", encode_form(wait=TAKE_WAIT_S), wait_s=TAKE_WAIT_S)
         while True:
             answer = await self._brokers.call(take)
+            if not answer:
+                await self._brokers.leave_if_unready(self._brokers.index)
             for line in answer.get("messages", []):
                 await self._run_job(line)
 

@@ -13,7 +13,7 @@ function encode(_, value) {
 }
 
 function decode(name, value) {
-  if (name === "timeout") return value * 1000;
+  if (name === "timeout" && typeof value === "number") return value * 1000;
   if (value?.hex) return Uint8Array.from(value.hex.match(/../g), digits => parseInt(digits, 16));
   return value?.callback ? (...args) => post(value.callback, ...args) : value;
 }

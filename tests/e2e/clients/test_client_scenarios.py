@@ -17,8 +17,10 @@ import pytest
 from support import client_packages, groups, lost_answers, proxies, retention, users
 from support.browser import Browser
 from support.certificates import make_cert
-from support.cluster import free_ports, pause, wait_for
+from support.cluster import free_ports, hearsay, pause, wait_for
 from support.cursors import Cursor, strange
+from support.mixed_cluster import RELEASE_0_4
+from support.releases import build
 from support.remote_clients import FORMS, RemoteClient, Server, Thrown
 
 PAGE = """<script type="importmap">{"imports": {"hearsay-client": "./node_modules/hearsay-client/src/index.js"}}</script>
@@ -144,6 +146,9 @@ def test_mistakes_get_errors_that_say_what_to_do(cluster, connect):
         assert "such as" in str(c.open(f"127.0.0.1:{broker.port}").error())
         assert "at least one filter" in str(c.follow([]).error())
         assert "at least 1" in str(c.work("g", print, concurrency=0).error())
+        assert "one filter" in str(c.watch(["a", "b"]).error())
+        assert "ack" in str(c.publish("a", "x", ack=2).error())
+        assert "positive number" in str(c.request("a", "x", timeout="1s").error())
 
     lossy = lost_answers.start(cluster, broker)
     errors = assert_refused((c.publish(c.form, "x") for c in connect(lossy, timeout=0.5)), "unavailable", lossy)
@@ -209,7 +214,7 @@ def test_tls_and_logins(cluster, connect, drivers):
     clients = connect(trusted, forms=FORMS[:3], tls=cert, **login) + connect(broker, forms=["chromium"], **login)
     finish(c.publish("ann/a", "x") for c in clients)
     assert_refused((c.publish("bob/a", "x") for c in clients), "forbidden")
-    assert_refused((c.request("ann/a", "x") for c in clients), "forbidden")
+    assert_refused((c.request("ann/a", "x") for c in clients), "forbidden", "replies/")
     assert_refused((c.follow("a") for c in connect(broker, token="wrong")), "login_refused", "user and password")
     assert_refused((c.publish("a", "x") for c in connect(untrusted, timeout=1)), "unavailable", "certificate")
 
@@ -408,3 +413,70 @@ def test_a_watch_across_a_partition(cluster, connect):
     for c in connect(right):
         messages = c.follow("config/limit", cursor="earliest").wait_items(3)
         assert [message["body"] for message in messages if message["outranked"]] == [b"loser"]
+
+
+@pytest.mark.long
+def test_readers_and_workers_leave_a_full_disk(cluster, connect):
+    # Broken if a client stays at a broker that answers but gets no messages, or refuses the last broker that it has.
+    ill = retention.ruled(cluster, *free_ports(1), "disk-reserve = 1M\n").start()
+    healthy = cluster.add(*free_ports(1), args=["--join", f"127.0.0.1:{ill.port}"]).start()
+    cluster.wait_linked()
+    healthy.publish("t", "old", "?acks=2&timeout=30s", RETAIN)
+    readers = [c.follow("t", cursor="earliest") for c in connect(ill, healthy)]
+    watches, worked = [c.watch("t") for c in connect(ill, healthy)], set()
+    for c in connect(ill, healthy):
+        c.work(c.form, lambda job, form=c.form: worked.add((form, job["body"])), topic="t", start="earliest")
+    wait_for(lambda: len(worked) == len(FORMS), 60, "the first jobs")
+    wait_jobs_done(healthy)
+    assert all(call.wait_items(1) for call in readers + watches)
+    Path(cluster.folder, f"{ill.port}.ini").write_text("disk-reserve = 16000G\n")
+    assert hearsay("reload", "--port", str(ill.port)).returncode == 0
+    wait_for(lambda: ill.http("GET", "/readyz").status == 503, 30, "the full disk")
+    healthy.publish("t", "new", headers=RETAIN)
+    assert all(c.watch("t").wait_items(1)[0][0]["t"]["body"] == b"new" for c in connect(ill, healthy))
+    wait_for(lambda: len(worked) == 2 * len(FORMS), 60, "the second jobs")
+    assert all(reader.bodies(2) == [b"old", b"new"] for reader in readers)
+    for watch in watches:
+        wait_values(watch, {"t": b"new"})
+    healthy.kill()
+    assert all(c.watch("t").wait_items(1) for c in connect(ill, healthy))
+
+
+@pytest.mark.long
+def test_a_watch_passes_over_an_older_broker(cluster, connect):
+    # Broken if a watch ends during a rolling upgrade, or waits for ever although no broker can serve it.
+    old, new = cluster.make(2, start=False)
+    old.program = build(RELEASE_0_4)
+    old.start(ready=False), new.start().publish("t", "1", headers=RETAIN)
+    for c in connect(old, new):
+        wait_values(c.watch("t"), {"t": b"1"})
+    assert_refused((c.watch("t") for c in connect(old)), "older_broker")
+
+
+@pytest.mark.long
+def test_too_few_copies_within_a_short_timeout(cluster, connect):
+    # Broken if the client gives up before the broker does, and calls a healthy broker unavailable.
+    assert_refused((c.publish("t", "x", acks=2) for c in connect(*cluster.make(1), timeout=4.9)), "too_few_copies")
+
+
+@pytest.mark.long
+def test_a_reply_that_cannot_be_published(cluster, connect):
+    # Broken if the caller waits for its timeout, and is then told that no program serves the topic.
+    clients = connect(*cluster.make(1, args=["--max-message", "4096"]))
+    for c in clients:
+        c.serve(c.form, lambda request: "x" * 5000)
+    assert_refused((c.request(c.form, "") for c in clients), "request_failed", "max-message")
+
+
+@pytest.mark.ci
+def test_javascript_refuses_what_it_would_garble(tmp_path_factory):
+    # Broken if a Map is published as {}, or if fetch turns a filter into another path.
+    program = """
+        import {rejects} from "node:assert";
+        import {Client} from "hearsay-client";
+        const client = new Client(new URL("http://127.0.0.1"), {fetch: () => process.exit(1)});
+        for (const body of [new Map(), new Set()]) await rejects(client.publish("t", body), /value for JSON/);
+        for (const filter of [undefined, ".."]) await rejects(client.watch(filter).next(), /one filter/);
+    """
+    folder = client_packages.installed(tmp_path_factory)
+    subprocess.run(["node", "--input-type=module", "-e", program], cwd=folder, check=True, timeout=60)
