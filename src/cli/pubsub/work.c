@@ -7,8 +7,8 @@
  * ends, the broker gives the message to another worker, but only after a grace: a proxy may close
  * its connection to the broker at any time, and the next extension then arrives on another one.
  *
- * SIGTERM, SIGINT and SIGHUP are blocked while a command runs, so a worker finishes its message
- * before it exits. */
+ * SIGTERM, SIGINT, SIGHUP and SIGPIPE are blocked while a command runs, so a worker finishes its
+ * message before it exits. */
 #include "base/check.h"
 #include "base/limits.h"
 #include "cli/cli.h"
@@ -48,8 +48,8 @@ enum {
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"group", OPTION_TEXT, NULL, "NAME", "the work group"},
-    {"topic", OPTION_TEXT, NULL, "FILTER",
-     "create the group if needed, for future messages on these topics"},
+    {"topic", OPTION_LIST, NULL, "FILTER",
+     "create the group if needed, for future messages on these topics; repeatable"},
     {"ordered-by", OPTION_NUMBER, NULL, "N",
      "with --topic: process messages in order if their topics share the first N levels"},
     {"jobs", OPTION_NUMBER, "1", "N", "run up to N commands at a time"},
@@ -126,17 +126,23 @@ is_refused_for_good(const struct worker *w, enum hearsay_status s)
            (hearsay_http_status(w->h) < 502 || hearsay_http_status(w->h) > 504);
 }
 
-/* Creates the group for the filter `topic`, unless it exists.  On failure, it prints the reason and
+/* Creates the group for each --topic, unless it exists.  On failure, it prints the reason and
  * returns false. */
 static bool
-make_group(const struct worker *w, const char *topic, const char *start)
+make_group(const struct worker *w, const char *start)
 {
-    char       form[FORM_BYTES];
-    size_t     n = (size_t)snprintf(form, sizeof form, "start=%s&topic=", start);
-    struct str answer;
-    for (; *topic != '\0' && n < sizeof form - 4; topic++)
-        n += (size_t)snprintf(form + n, sizeof form - n, "%%%02X", (unsigned char)*topic);
-    enum hearsay_status s = post_to_group(w, "", form, &answer);
+    const struct option_value *filters = options_value(w->options, "topic");
+    struct buf                 form    = {0};
+    struct str                 answer;
+    buf_sayf(&form, "start=%s", start);
+    for (unsigned i = 0; i < filters->count; i++) {
+        buf_sayf(&form, "&topic=");
+        for (const char *c = filters->text[i]; *c != '\0'; c++)
+            buf_sayf(&form, "%%%02X", (unsigned char)*c);
+    }
+    buf_append(&form, STR("\0"));
+    enum hearsay_status s = post_to_group(w, "", (const char *)buf_str(&form).p, &answer);
+    buf_fini(&form);
     if (s != HEARSAY_OK)
         cli_fail(NAME, w->h, s);
     return s == HEARSAY_OK;
@@ -283,6 +289,7 @@ hold_signals(bool hold)
     sigaddset(&ends, SIGTERM);
     sigaddset(&ends, SIGINT);
     sigaddset(&ends, SIGHUP);
+    sigaddset(&ends, SIGPIPE);
     sigprocmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &ends, NULL);
 }
 
@@ -326,7 +333,7 @@ run_worker(const struct options *o)
     snprintf(start, sizeof start, order ? "latest&ordered_by=%s" : "latest", order);
     if (options_flag(o, "retry-dead"))
         code = cli_retry_dead(w.h, NAME, w.group, true);
-    else if (!topic || make_group(&w, topic, start))
+    else if (!topic || make_group(&w, start))
         code = run_take_loop(&w);
     hearsay_close(w.h);
     return code;

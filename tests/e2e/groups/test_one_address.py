@@ -2,6 +2,7 @@
 
 import collections
 import http.client
+import os
 import subprocess
 import threading
 
@@ -205,3 +206,33 @@ def test_the_command_reports_why_a_job_failed(broker):
     assert worker.end() == 0
     assert call(broker, "g/take", grace="soon").status == 400
     assert broker.cli("work", "--group", "g", "--final-exit", "0", "--", "true").returncode == 2
+
+
+@pytest.mark.ci
+def test_the_command_creates_a_group_with_several_filters(broker):
+    # Broken if only the last --topic counted, so that the jobs of the others never ran.
+    topics = [letter * 200 + "/+" for letter in "abcdefgh"]
+    options = [word for topic in topics for word in ("--topic", topic)]
+    worker = Client("work", "--port", str(broker.port), "--group", "g", *options, "--", "true")
+    try:
+        wait_for(lambda: call(broker, "g").status == 200, what="the group")
+        assert show(broker)["topics"] == topics
+    finally:
+        worker.signal(15)
+        worker.end()
+
+
+@pytest.mark.ci
+def test_the_command_reports_a_failure_although_its_log_is_closed(broker):
+    # Broken if SIGPIPE ended the worker between a job and its result.
+    def break_standard_error():
+        reader, writer = os.pipe()
+        os.close(reader)
+        os.dup2(writer, 2)
+
+    make(broker, attempts=1)
+    worker = Client("work", "--port", str(broker.port), "--group", "g", "--", "false", preexec_fn=break_standard_error)
+    broker.publish("t/a", "x")
+    [letter] = broker.poll("$dead/g/#", wait=30)[0]
+    worker.end()
+    assert letter["meta"]["dead-reason"] == "exit code 1"
