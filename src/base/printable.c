@@ -7,9 +7,10 @@
 static bool
 is_printable(uint32_t c)
 {
-    bool is_control = c < 0x20 || (c >= 0x7f && c <= 0x9f);
-    bool is_layout  = (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
-    return !is_control && !is_layout;
+    bool is_control      = c < 0x20 || (c >= 0x7f && c <= 0x9f);
+    bool is_layout       = (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+    bool is_noncharacter = (c >= 0xfdd0 && c <= 0xfdef) || (c & 0xfffe) == 0xfffe;
+    return !is_control && !is_layout && !is_noncharacter;
 }
 
 static void

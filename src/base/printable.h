@@ -1,7 +1,8 @@
 /* printable.h - makes bytes from outside fit for one line of a log.
  *
- * Control characters, marks that change the direction of text, and bytes that are not UTF-8 become
- * \xNN.  A text that is too long is cut between two characters, and ends with "...". */
+ * Control characters, noncharacters, marks that change the direction of text, and bytes that are
+ * not UTF-8 become \xNN.  A text that is too long is cut between two characters, and ends
+ * with "...". */
 #ifndef BASE_PRINTABLE_H
 #define BASE_PRINTABLE_H
 
