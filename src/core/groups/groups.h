@@ -142,6 +142,7 @@ struct group_definition {
     bool        begins_anew; /* drop the group's progress and leases, so that only `start` counts */
     bool        starts_at_latest; /* `start` is the end of this broker's log, which may be behind */
     bool        is_restated;      /* it changes nothing: see groups_restate.h */
+    bool        has_older_member; /* a member runs 0.4.0 or earlier: see next_generation() */
 };
 /* Appends the headers and the body of the record that creates, changes or deletes a group.  The
  * caller publishes the record on RECORD_TOPIC; the change takes effect in groups_on_record().

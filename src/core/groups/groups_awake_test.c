@@ -148,7 +148,7 @@ ended_groups_shrink_to_tombstones(void **state)
     progress.body = STR("1 0 "); /* of the next group with that name */
     assert_int_equal(groups_ended_id(gs, &progress), 0);
     assert_int_equal(gs->by_id.count, 1);
-    assert_int_equal(define_group(1, false)->generation, 1);
+    assert_int_equal(define_group(1, false)->generation, GROUP_SERIES_LENGTH);
     groups_free(gs);
 }
 

@@ -35,9 +35,12 @@ write_owner(const char *name, uint64_t user)
 static void
 define(const char *name, bool ends)
 {
-    const struct group_definition made = {
-        .name = str_of(name), .filter = STR("t"), .options = {30000, 1000, 10, 1000}, .ends = ends};
-    struct buf headers, body;
+    const struct group_definition made = {.name             = str_of(name),
+                                          .filter           = STR("t"),
+                                          .options          = {30000, 1000, 10, 1000},
+                                          .ends             = ends,
+                                          .has_older_member = true};
+    struct buf                    headers, body;
     buf_init(&headers, 0);
     buf_init(&body, 0);
     groups_define(office.at[0], &made, &headers, &body);

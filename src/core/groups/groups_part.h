@@ -171,13 +171,25 @@ struct group_member_counts {
     bool     is_known;
 };
 
+/* The generations of a group, from its creation to its deletion, form a *series*.  A rewind takes
+ * the next generation, and a deletion the first one of the next series.  The low bits of the length
+ * make the checksums of tokens differ between series. */
+#define GROUP_SERIES_LENGTH ((UINT64_C(1) << 32) + 10125)
+
+static inline uint64_t
+group_series_of(uint64_t generation)
+{
+    return generation / GROUP_SERIES_LENGTH;
+}
+
 struct group {
     struct groups *all;
     struct list    gone; /* in groups.gone while the group does not exist */
     struct mono    gone_at;
     struct list    awake, reserved; /* in the lists of struct groups with these names */
     bool           was_woken;       /* since the last groups_let_sleep() */
-    /* `generation` rises each time that the name is deleted.  For `ref`, see group_ref(). */
+    /* `generation` rises each time that the name is deleted or rewound.  For `ref`, see
+     * group_ref(). */
     uint64_t              id, generation, ref;
     bool                  exists; /* false: its definition has not arrived yet, or it has ended */
     char                  name[GROUP_NAME_BYTES_MAX + 1];
@@ -187,8 +199,9 @@ struct group {
     struct wall           since;
     uint64_t              lamport; /* stamp of the definition's record, whose mark is `mark` */
     struct mark           mark;
-    uint64_t              rank;              /* of the definition: see groups_table.c */
-    uint64_t              outranked_lamport; /* newest stamp of a definition with a lower rank */
+    uint64_t              rank;                 /* of the definition: see groups_table.c */
+    uint64_t              outranked_lamport;    /* newest stamp of a definition with a lower rank */
+    uint64_t              outranked_generation; /* of that definition */
     struct group_owner    owner;
     struct group_settings settings;
     struct group_setting  pause;

@@ -7,20 +7,20 @@
 bool
 group_is_paused(const struct group *g)
 {
-    return g->pause.value != 0 && g->pause.generation >= g->generation;
+    return g->pause.value != 0 &&
+           group_series_of(g->pause.generation) >= group_series_of(g->generation);
 }
 
 bool
 group_write_pause(const struct group *g, enum pause_record kind, struct buf *headers,
                   struct buf *body)
 {
-    if ((kind == PAUSE_CARRY_OVER && !group_is_paused(g)) ||
-        (kind == PAUSE_DELETE && g->pause.mark.stream == 0))
+    if (kind == PAUSE_DELETE && g->pause.mark.stream == 0)
         return false;
     buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx" PAUSE_SUFFIX "\n",
              (unsigned long long)g->id);
     if (kind != PAUSE_DELETE) {
-        group_put_number(body, g->generation + (kind == PAUSE_CARRY_OVER));
+        group_put_number(body, g->generation);
         group_put_number(body, kind != PAUSE_END);
     }
     return true;

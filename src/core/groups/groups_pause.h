@@ -3,7 +3,7 @@
  * The record "group/ID/paused" has the body "GENERATION PAUSED".  It is apart from the definition,
  * so that a worker that defines its group at each start resumes nothing, and so that a pause
  * survives a change of the options on the other side of a cut.  The newest record counts, but only
- * up to its generation: a later group of the same name is not paused. */
+ * for its series of generations: it outlasts a rewind, but not the deletion of the group. */
 #ifndef CORE_GROUPS_GROUPS_PAUSE_H
 #define CORE_GROUPS_GROUPS_PAUSE_H
 
@@ -12,8 +12,7 @@
 enum pause_record {
     PAUSE_END,
     PAUSE_BEGIN,
-    PAUSE_CARRY_OVER, /* precedes the definition with which the group begins anew */
-    PAUSE_DELETE,     /* follows the definition that removes the group */
+    PAUSE_DELETE, /* follows the definition that removes the group */
 };
 
 /* Appends the headers and the body of the record, or returns false if the group needs none. */

@@ -9,6 +9,13 @@ group_is_stored_outranked(const struct group *g)
 }
 
 bool
+group_is_outranked_by_rewind(const struct group *g)
+{
+    return g->exists && g->outranked_generation < g->generation &&
+           group_series_of(g->outranked_generation) == group_series_of(g->generation);
+}
+
+bool
 group_needs_restating(const struct group *g)
 {
     if (g->rank / 2 < g->generation) /* a definition with a higher rank is still to come */

@@ -21,5 +21,7 @@ const struct group *groups_next_to_restate(const struct groups *gs, size_t *at,
 /* Stays true until the restated definition has been applied. */
 bool group_needs_restating(const struct group *g);
 bool group_is_stored_outranked(const struct group *g);
+/* Returns true if the outranked definition has only missed a rewind, so that its changes count. */
+bool group_is_outranked_by_rewind(const struct group *g);
 
 #endif

@@ -165,9 +165,7 @@ a_rewind_keeps_the_pause_and_voids_the_tokens(void **state)
     const struct group_definition anew = {
         .name = STR("g"), .filter = STR("t"), .options = *group_options_of(g), .begins_anew = true};
     (void)state;
-    assert_false(group_write_pause(g, PAUSE_CARRY_OVER, &headers, &body));
     write_pause(PAUSE_BEGIN);
-    write_pause(PAUSE_CARRY_OVER);
     assert_int_equal(group_token_origin(g, r.token), TOKEN_OF_OTHER_PROCESS);
     groups_define(o.at[ASKED], &anew, &headers, &body);
     office_record(&o, &headers, &body);

@@ -25,7 +25,7 @@ value_of(const struct group_options *o, uint32_t index)
 static bool
 has_record(const struct group *g, const struct group_setting *s)
 {
-    return s->mark.stream != 0 && s->generation == g->generation;
+    return s->mark.stream != 0 && group_series_of(s->generation) == group_series_of(g->generation);
 }
 
 /* A record that a later definition has replaced would count again, so it is brought up to date. */
@@ -35,7 +35,7 @@ group_write_setting(const struct group *g, const struct group_definition *defini
 {
     const struct group_setting *s         = &g->settings.at[index];
     uint64_t                    value     = 0;
-    bool                        is_needed = definition->is_restated;
+    bool                        is_needed = definition->is_restated || definition->begins_anew;
     if (index != GROUP_RESTATED) {
         value = value_of(&definition->options, index);
         is_needed =

@@ -5,8 +5,8 @@
  * writes a record "group/ID/OPTION" with the body "GENERATION VALUE" for each option that it
  * changes, directly before its definition.  Such a definition is *partial*: it has merely copied
  * the other options, and yields to all of these records.  Any other definition replaces the earlier
- * ones.  A restated definition changes no option, so the record "group/ID/restated" makes it
- * partial.
+ * ones.  A rewind or a restated definition changes no option, so the record "group/ID/restated"
+ * makes it partial.
  *
  * Releases up to 0.4.0 ignore the records, and their definitions are never partial. */
 #ifndef CORE_GROUPS_GROUPS_SETTINGS_H

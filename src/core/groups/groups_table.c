@@ -469,10 +469,12 @@ set_name_and_filter(struct group *g, const struct parsed_definition *d)
 }
 
 static void
-note_outranked(struct group *g, uint64_t lamport)
+note_outranked(struct group *g, uint64_t lamport, uint64_t generation)
 {
-    if (lamport > g->outranked_lamport)
-        g->outranked_lamport = lamport;
+    if (lamport <= g->outranked_lamport)
+        return;
+    g->outranked_lamport    = lamport;
+    g->outranked_generation = generation;
 }
 
 static void
@@ -483,7 +485,7 @@ apply_definition(struct group *g, const struct record *r)
         return;
     uint64_t rank = 2 * d.generation + (d.exists != 0);
     if (rank < g->rank) {
-        note_outranked(g, r->lamport);
+        note_outranked(g, r->lamport, d.generation);
         if (g->filter.n == 0) /* a tombstone has neither, and restating needs both */
             set_name_and_filter(g, &d);
         return;
@@ -500,7 +502,7 @@ apply_definition(struct group *g, const struct record *r)
         return;
     }
     if (is_older)
-        note_outranked(g, g->lamport);
+        note_outranked(g, g->lamport, g->rank / 2);
     if (d.options.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), d.filter))
         dispatcher_restart_reading(g);
     g->rank             = rank;
@@ -524,6 +526,19 @@ apply_definition(struct group *g, const struct record *r)
     }
 }
 
+/* A deletion begins a new series, and so outranks any rewinds on the other side of a cut.  Releases
+ * up to 0.4.0 add 1 instead.  Beside them, nobody can rewind, and a deletion also adds 1, so that
+ * it does not outrank a new group of theirs. */
+static uint64_t
+next_generation(const struct group *g, const struct group_definition *definition)
+{
+    if (!g->exists)
+        return g->generation;
+    if (definition->ends && !definition->has_older_member)
+        return (group_series_of(g->generation) + 1) * GROUP_SERIES_LENGTH;
+    return g->generation + (definition->ends || definition->begins_anew);
+}
+
 void
 groups_define(struct groups *gs, const struct group_definition *definition, struct buf *headers,
               struct buf *body)
@@ -531,9 +546,8 @@ groups_define(struct groups *gs, const struct group_definition *definition, stru
     uint64_t            id   = hash64(definition->name);
     const struct group *g    = groups_by_id(gs, id);
     struct vector       none = {0};
-    uint64_t gen = g->generation + ((definition->ends || definition->begins_anew) && g->exists);
     buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx\n", (unsigned long long)id);
-    group_put_number(body, gen);
+    group_put_number(body, next_generation(g, definition));
     group_put_number(body, definition->ends ? 0 : 1 + definition->options.ordered_by);
     group_put_number(body, definition->options.lease_ms);
     group_put_number(body, definition->options.retry_ms);

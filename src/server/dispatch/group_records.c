@@ -214,16 +214,12 @@ server_pause_group(struct conn *c, const struct group *g, bool pauses, uint64_t 
     return write_pause(c->server, c, g, pauses ? PAUSE_BEGIN : PAUSE_END, ref);
 }
 
-/* The owner and the pause belong to one generation, and a group that begins anew keeps both. */
+/* The record of the owner names one generation, but a group that begins anew keeps its owner. */
 static enum err
-carry_over_records(struct server *s, const struct group_definition *made)
+carry_over_owner(struct server *s, const struct group_definition *made)
 {
-    const struct group *g    = groups_find(server_groups(s), made->name);
-    uint64_t            user = groups_owner(server_groups(s), made->name);
-    if (!g || !made->begins_anew)
-        return ERR_OK;
-    enum err e = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
-    return e == ERR_OK ? write_pause(s, NULL, g, PAUSE_CARRY_OVER, 0) : e;
+    uint64_t user = made->begins_anew ? groups_owner(server_groups(s), made->name) : 0;
+    return user != 0 ? write_owner(s, made->name, user) : ERR_OK;
 }
 
 static enum err
@@ -244,7 +240,7 @@ write_definition(struct server *s, struct conn *c, const struct group_definition
 enum err
 dispatch_define_group(struct server *s, const struct group_definition *definition)
 {
-    enum err e = carry_over_records(s, definition);
+    enum err e = carry_over_owner(s, definition);
     return e == ERR_OK ? write_definition(s, NULL, definition, 0) : e;
 }
 
@@ -264,7 +260,8 @@ restate_definitions(void *server)
             dispatch_define_group(s, &same) != ERR_OK)
             return;
         h->restated = server_own_publishes(s).taken;
-        if (group_is_stored_outranked(g))
+        if (group_is_stored_outranked(g) &&
+            (!group_is_outranked_by_rewind(g) || server_find_known_older_member(s, RELEASE_0_5_0)))
             tracef(TRACE_WARN,
                    "work group %.*s: a broker changed or removed it without knowing that it had "
                    "been %s, so that request has no effect; repeat it if it is still wanted",
@@ -296,12 +293,13 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
         return ERR_BUSY;
     enum err e = write_alarms(s, made);
     if (e == ERR_OK)
-        e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
+        e = carry_over_owner(s, made);
     if (e == ERR_OK)
-        e = carry_over_records(s, made);
+        e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
     if (e == ERR_BUSY)
         server_wait_busy(c);
     struct group_definition definition = *made;
+    definition.has_older_member        = server_find_known_older_member(s, RELEASE_0_5_0) != NULL;
     if (e == ERR_OK && is_new && made->starts_at_latest)
         definition.start = start_note_group(s, hash64(made->name));
     else if (made->begins_anew && made->starts_at_latest)

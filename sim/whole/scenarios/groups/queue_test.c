@@ -279,6 +279,88 @@ SCENARIO(a_pause_and_a_change_both_survive_a_cut)
     }
 }
 
+static void
+heal_cut(void)
+{
+    net_heal_all();
+    await_cluster();
+    world_run_for(5000);
+}
+
+static void
+restart_both(void)
+{
+    machine_kill(A);
+    machine_kill(B);
+    start_broker(A);
+    start_broker(B);
+    await_cluster();
+}
+
+static void
+both_show(const char *member, const char *value)
+{
+    for (uint32_t broker = A; broker <= B; broker++)
+        expect_text(member_of(expect_http(200, broker, "GET /groups/g", ""), member), value);
+}
+
+/* A rewind would undo a pause, its end, or a change of an option on the other side of a cut. */
+SCENARIO(a_rewind_keeps_the_changes_of_the_other_side)
+{
+    start_cluster(2);
+    make_group("");
+    add_job("one");
+    settles(A, result("done", takes(A, "one")));
+    for (uint32_t newer = A; newer <= B; newer++) {
+        net_isolate(1u << A);
+        for (int i = 0; i < 30; i++) /* raises the Lamport time of one side */
+            expect_http(201, newer, "POST /topics/other", "x");
+        expect_http(200, A, "POST /groups/g/rewind?start=earliest", "");
+        expect_http(200, B, newer == B ? "POST /groups/g/resume" : "POST /groups/g/pause", "");
+        expect_http(200, B, text_of("POST /groups/g?attempts=%u", 3 + newer), "");
+        heal_cut();
+        for (int i = 0; i < 2; i++) {
+            both_show("paused", newer == B ? "false" : "true");
+            both_show("attempts", text_of("%u", 3 + newer));
+            restart_both();
+        }
+    }
+    takes(B, "one");
+}
+
+/* Rewinds on the other side of a cut would bring a removed group back, or replace its successor. */
+SCENARIO(a_removal_overrules_rewinds)
+{
+    start_cluster(2);
+    for (int has_successor = 0; has_successor < 2; has_successor++) {
+        make_group("");
+        net_isolate(1u << A);
+        expect_http(200, A, "DELETE /groups/g", "");
+        if (has_successor)
+            make_group("&attempts=3");
+        expect_http(200, B, "POST /groups/g/pause", "");
+        for (int i = 0; i < 3; i++)
+            expect_http(200, B, "POST /groups/g/rewind?start=earliest", "");
+        heal_cut();
+        restart_both();
+        for (uint32_t broker = A; broker <= B; broker++)
+            expect_http(has_successor ? 200 : 404, broker, "GET /groups/g", "");
+    }
+    both_show("attempts", "3");
+    both_show("paused", "false");
+}
+
+/* A dead letter would have a Unicode noncharacter, for which libmosquitto rejects the packet. */
+SCENARIO(a_reason_has_no_noncharacters)
+{
+    start_cluster(1);
+    make_group("&attempts=1");
+    add_job("x");
+    settles(A, text_of("%s&reason=%%ef%%bf%%bf%%ef%%b7%%90", result("fail", takes(A, "x"))));
+    expect_that(!strchr(dead_letter("meta.dead-reason"), '\xef'));
+    expect_that(strstr(dead_letter("meta.dead-reason"), "xb7") != NULL);
+}
+
 /* A rewind would begin at the wrong job, or a result from before it would finish a job after it. */
 SCENARIO(a_rewind_begins_anew_at_its_time)
 {
