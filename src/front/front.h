@@ -200,6 +200,8 @@ uint64_t sub_ref(const struct sub *sub);
 /* The next message or gap, borrowed until the next call.  False: nothing now, or the conn
  * has no room; ready() will be called again. */
 bool server_pull(struct conn *c, struct sub *sub, struct entry *entry);
+/* Like server_pull(), but returns expired messages even to a front without `minds_expiry`. */
+bool server_pull_with_expired(struct conn *c, struct sub *sub, struct entry *entry);
 /* Pull all that there is, in the bytes of a face.  `render` writes one entry to conn_out(), unless
  * output_format.h does, and answers with a note; but what it wrote for another who stood in the
  * same place is written again without it.  The last note that is not 0; of SSE and NDJSON, a

@@ -6,7 +6,7 @@
  *
  * A watch has no cursor, because which messages are outranked differs from broker to broker.  A
  * client that reconnects gets all values anew.  The broker makes use of that when values may have
- * changed without a message in the log, and ends the response. */
+ * changed without a message in the log, as by expiry, and ends the response. */
 #include "front/http/http_poll.h"
 
 #include "base/mem.h"
@@ -22,6 +22,7 @@ enum {
     RETRY_MS   = 20,   /* the next page waits this long if the socket or the reader is busy */
     PING_MS    = 5000, /* also the longest time until the watch notices a change outside the log */
     AHEAD_MAX  = 1024, /* further topics repeat their changes since the start of the watch */
+    EXPIRIES_MAX = 1024, /* further values end the watch at their expiry, even if replaced */
 };
 
 enum watch_state { WATCH_FIRST_PAGE, WATCH_READING, WATCH_BETWEEN_PAGES, WATCH_FOLLOWING };
@@ -29,6 +30,11 @@ enum watch_state { WATCH_FIRST_PAGE, WATCH_READING, WATCH_BETWEEN_PAGES, WATCH_F
 struct value_ahead {
     uint64_t    topic_hash, lamport;
     struct mark mark;
+};
+
+struct value_expiry {
+    uint64_t    topic_hash;
+    struct wall at;
 };
 
 struct watch {
@@ -39,6 +45,10 @@ struct watch {
     uint64_t            unlogged_version;
     struct value_ahead *ahead;
     uint32_t            ahead_count;
+
+    struct value_expiry *expiries; /* of the values that the client has */
+    uint32_t             expiry_count;
+    struct wall          first_unlisted_expiry;
 };
 
 /* Returns a number that changes with each deletion, and with each value that a peer supplies. */
@@ -72,6 +82,34 @@ end_watch(struct conn *c, struct http_conn *h, enum err err)
 
 /* ---- the values ---- */
 
+static void
+send_value(struct conn *c, struct http_conn *h, const struct entry *e)
+{
+    struct watch             *w      = h->call_state;
+    const struct value_expiry expiry = {hash64(e->topic), entry_expires(e)};
+    http_stream_write_message(c, h, w->kind, e, STR(""));
+    for (uint32_t i = 0; i < w->expiry_count; i++)
+        if (w->expiries[i].topic_hash == expiry.topic_hash)
+            w->expiries[i] = w->expiries[--w->expiry_count];
+    if (e->body.n == 0 || expiry.at.ms >= w->first_unlisted_expiry.ms)
+        return;
+    if (w->expiry_count == EXPIRIES_MAX) {
+        w->first_unlisted_expiry = expiry.at;
+        return;
+    }
+    w->expiries = mem_resize(w->expiries, (w->expiry_count + 1) * sizeof *w->expiries);
+    w->expiries[w->expiry_count++] = expiry;
+}
+
+static bool
+has_expired_value(const struct watch *w, struct wall now)
+{
+    for (uint32_t i = 0; i < w->expiry_count; i++)
+        if (w->expiries[i].at.ms <= now.ms)
+            return true;
+    return w->first_unlisted_expiry.ms <= now.ms;
+}
+
 static enum err
 request_page(struct conn *c, const struct http_conn *h)
 {
@@ -94,7 +132,7 @@ on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *pa
     for (uint32_t i = 0; i < page->count; i++) {
         const struct entry *e = &page->entry[i];
         if (!entry_is_expired(e, server_wall(s)) && !server_is_deleted(s, e))
-            http_stream_write_message(c, h, w->kind, e, STR(""));
+            send_value(c, h, e);
         if (e->live != 0 || vector_has(&h->after_vector, e->mark) || w->ahead_count == AHEAD_MAX)
             continue;
         w->ahead                   = mem_resize(w->ahead, (w->ahead_count + 1) * sizeof *w->ahead);
@@ -146,13 +184,16 @@ continue_watch(struct conn *c, struct http_conn *h)
         }
         return;
     }
-    for (struct entry e; w->state == WATCH_FOLLOWING && server_pull(c, w->sub, &e);) {
+    for (struct entry e; w->state == WATCH_FOLLOWING && server_pull_with_expired(c, w->sub, &e);) {
         if (e.gap_to != 0) {
             end_watch(c, h, ERR_OK);
             return;
         }
+        /* A value that has expired on its way still replaces the one that the client has. */
+        if (entry_is_expired(&e, server_wall(conn_server(c))))
+            e.body = STR("");
         if (headers_have_retain(e.headers) && !e.is_outranked && !was_in_page(w, &e))
-            http_stream_write_message(c, h, w->kind, &e, STR(""));
+            send_value(c, h, &e);
     }
 }
 
@@ -162,7 +203,8 @@ on_deadline(struct conn *c, struct http_conn *h)
     const struct watch *w = h->call_state;
     if (w->state != WATCH_FOLLOWING) {
         continue_watch(c, h);
-    } else if (w->unlogged_version != find_unlogged_version(conn_server(c))) {
+    } else if (w->unlogged_version != find_unlogged_version(conn_server(c)) ||
+               has_expired_value(w, server_wall(conn_server(c)))) {
         end_watch(c, h, ERR_OK);
     } else {
         if (conn_has_room(c))
@@ -180,6 +222,7 @@ free_watch(struct http_conn *h)
     buf_fini(&w->filter);
     buf_fini(&w->from);
     mem_free(w->ahead);
+    mem_free(w->expiries);
     mem_free(w);
 }
 
@@ -221,7 +264,10 @@ http_watch_begin(struct conn *c, struct http_conn *h, const struct http_ask *ask
     if (err != ERR_OK)
         return;
     struct watch *w = mem_new(sizeof *w);
-    *w = (struct watch){.kind = kind, .sub = sub, .unlogged_version = find_unlogged_version(s)};
+    *w              = (struct watch){.kind                  = kind,
+                                     .sub                   = sub,
+                                     .unlogged_version      = find_unlogged_version(s),
+                                     .first_unlisted_expiry = {INT64_MAX}};
     render(&w->filter, filter);
     h->call       = &watch_call;
     h->call_state = w;

@@ -95,15 +95,15 @@ count_delivery(struct server *s, const struct sub *sub, uint64_t lsn, struct wal
         durations_add(&s->counters.delivery, ms > 0 ? (uint64_t)ms * 1000 : 0, messages);
 }
 
-bool
-server_pull(struct conn *c, struct sub *sub, struct entry *entry)
+static bool
+pull_readable(struct conn *c, struct sub *sub, struct entry *entry, bool with_expired)
 {
     struct server *s = c->server;
     while (pull_entry(c, sub, entry)) {
         bool is_gap = entry->gap_to != 0;
         if (is_gap ? !entry_trim_gap(entry) : sub->is_checked && !conn_may_read(c, entry->topic))
             continue;
-        if (!c->front->minds_expiry && entry_is_expired(entry, s->wall)) {
+        if (!with_expired && entry_is_expired(entry, s->wall)) {
             s->counters.expired++;
             continue;
         }
@@ -114,6 +114,18 @@ server_pull(struct conn *c, struct sub *sub, struct entry *entry)
         return true;
     }
     return false;
+}
+
+bool
+server_pull(struct conn *c, struct sub *sub, struct entry *entry)
+{
+    return pull_readable(c, sub, entry, c->front->minds_expiry);
+}
+
+bool
+server_pull_with_expired(struct conn *c, struct sub *sub, struct entry *entry)
+{
+    return pull_readable(c, sub, entry, true);
 }
 
 /* ---- output that shares memory ---- */

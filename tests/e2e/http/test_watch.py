@@ -1,10 +1,13 @@
 """GET /retained/FILTER?watch=1: the values, a mark, and the changes."""
 
 import json
+import struct
+import time
 
 import pytest
 
-from support import users
+from support import peer, users
+from support.cluster import JETSTREAM
 from support.messages import RETAIN, publish_lines
 from support.raw import Stream
 
@@ -90,3 +93,32 @@ def test_a_deletion_ends_the_watch(broker):
         assert "" in (stream.line() for _ in range(10))
     with watch(broker, "c/%23") as stream:
         assert values(stream) == []
+
+
+@pytest.mark.long
+def test_only_the_expiry_of_a_present_value_ends_the_watch(broker):
+    # Broken if a watcher keeps a value that the broker no longer has, or reconnects for one that was replaced.
+    expiring = {"topic": "c/a", "body": "1", "retain": True, "expire": "3s"}
+    with watch(broker, "c/%23") as stream:
+        assert values(stream) == []
+        publish_lines(broker, [expiring, {"topic": "c/a", "body": "2", "retain": True}])
+        stream.reads('"body":"2"')
+        assert [stream.row(), stream.row()] == [{}, {}]
+        publish_lines(broker, [expiring])
+        assert next_row(stream)["body"] == "" or "" in (stream.line() for _ in range(10))
+    with watch(broker, "c/%23") as stream:
+        assert values(stream) == []
+
+
+@pytest.mark.skipif(JETSTREAM, reason="that engine has no partitions")
+def test_a_winner_that_expired_behind_a_partition_clears_the_value(broker):
+    # Broken if a watcher keeps the loser, which never expires.
+    broker.publish("c/a", "loser", headers=RETAIN)
+    winner = peer.message("winner", topic="c/a", headers="retain: 1\nmeta-message-expiry: 1\n")
+    batch = peer.Stream(lamport=time.time_ns() // 1000).batch(
+        winner, wall=struct.pack(">q", int(time.time() - 60) * 1000)
+    )
+    with watch(broker, "c/%23") as stream, peer.Peer(broker, ("127.0.0.1", 9)).up() as link:
+        assert values(stream) == [("c/a", "loser")]
+        link.push(batch)
+        assert "" in (stream.row().get("body") for _ in range(3))
