@@ -28,7 +28,8 @@ CFLAGS  ?= -O2 -g
 # 32-bit time_t, so none may be passed to a library; make check-32 verifies that.
 LANGUAGE = -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64
 INCLUDES = -Isrc -I. -Iinclude -I$(BUILD)/gen $(LIBS_CFLAGS)
-ALLFLAGS = $(LANGUAGE) $(INCLUDES) $(WARN) $(CPPFLAGS) $(CFLAGS) \
+# Objects do not name the checkout, so that ccache can share them between clones.
+ALLFLAGS = $(LANGUAGE) $(INCLUDES) $(WARN) -fdebug-prefix-map="$$PWD"=. $(CPPFLAGS) $(CFLAGS) \
            -MMD -MP -fstack-protector-strong $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
 ifneq ($(SAN),)
 ALLFLAGS := $(filter-out -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -fsanitize=address,undefined \
