@@ -34,6 +34,7 @@ struct content {
     bool        has_got[VALUES_MAX];
     uint32_t    repeat_count;
     bool        has_gap, is_complete;
+    bool        has_missed_winner; /* a message was marked, but lost against none that came */
 };
 
 struct cache {
@@ -51,6 +52,20 @@ static struct {
     struct caller writer[WORLD_BROKERS_MAX];
     uint32_t      count, last_value;
 } caches;
+
+/* Returns true if a message may have become older than the retention of some broker by now. */
+static bool
+may_have_trimmed(void)
+{
+    bool has_jumped =
+        incident_find(1u << INCIDENT_LEAP | 1u << INCIDENT_CLOCK_STEP, ANY_BROKER, 0, WORLD_NEVER);
+    for (uint32_t broker = 0; broker < cast.plan->world.brokers; broker++) {
+        uint64_t retention_ms = faults_retention_ms(broker);
+        if (retention_ms > 0 && (has_jumped || world_now_ms() >= retention_ms))
+            return true;
+    }
+    return false;
+}
 
 /* ---- the writers ---- */
 
@@ -151,8 +166,9 @@ take_line(struct cache *c, const char *line)
     bool is_marked = strstr(line, "\"outranked\":true");
     if (c->kind == HTTP_WATCH && (loses || is_marked))
         world_violation("watch_moves_forward", "%s gets %s", c->name, line);
-    else if (loses ? !is_marked : is_marked && !has->has_gap && faults_retention_ms(c->broker) == 0)
+    else if (loses ? !is_marked : is_marked && !has->has_gap && !may_have_trimmed())
         world_violation("mark_is_exact", "%s gets %s", c->name, line);
+    has->has_missed_winner |= is_marked && !loses; /* the gap for it may still follow */
     world_count("caches: outranked messages", is_marked);
     if (is_marked)
         return;
@@ -201,8 +217,7 @@ connect_text(struct cache *c)
         buf_sayf(&request, "\r\n");
     }
     /* A read from "earliest" names no gap for the messages that retention has removed. */
-    c->content =
-        (struct content){.has_gap = faults_retention_ms(c->broker) > 0 && caches.last_value > 0};
+    c->content = (struct content){.has_gap = may_have_trimmed()};
     buf_reset(&c->input);
     c->line = line_open(SITE_OUTSIDE, c->broker, &events, c);
     line_send(c->line, buf_str(&request));
@@ -260,13 +275,16 @@ troupe_caches(void)
 
 struct truth {
     uint64_t value[TOPICS], loser_count;
+    bool     is_in_log[TOPICS];
 };
 
 static void
 note_value(void *ctx, const struct str *columns)
 {
     struct truth *truth = ctx;
-    CHECK(str_to_u64(columns[1], &truth->value[columns[0].p[columns[0].n - 1] - '0']));
+    int           topic = columns[0].p[columns[0].n - 1] - '0';
+    CHECK(str_to_u64(columns[1], &truth->value[topic]));
+    truth->is_in_log[topic] = str_eq(columns[2], STR("1"));
 }
 
 static void
@@ -285,8 +303,10 @@ judge_cache(const struct cache *c, const struct truth *truth)
         return;
     if (incident_find(1u << INCIDENT_FLIPPED_BIT, 1u << c->broker, 0, WORLD_NEVER))
         return; /* the file may have a damaged value, which the broker withholds */
-    if (c->content.has_gap && c->kind != HTTP_WATCH)
-        return; /* the reader knows that it lacks messages */
+    if (c->content.has_missed_winner && !c->content.has_gap)
+        world_violation("mark_is_exact", "%s got a mark, but no winner and no gap", c->name);
+    /* A gap accounts only for a value that the log lacks. */
+    bool has_gap = c->content.has_gap && c->kind != HTTP_WATCH;
     /* Messages that bypass a disk are in no log, so nothing marks the loser among them.
      * They also have repeats of their own (core/unstored.c). */
     bool has_bypassed   = incident_find(1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK |
@@ -295,10 +315,10 @@ judge_cache(const struct cache *c, const struct truth *truth)
     bool has_all_topics = c->kind != MQTT_SESSION && !(c->kind == CLEAN_MQTT && has_bypassed);
     world_count("caches: judged", 1);
     for (uint32_t topic = 0; topic < (has_all_topics ? TOPICS : DURABLE_TOPICS); topic++)
-        if (c->content.value[topic] != truth->value[topic])
+        if (c->content.value[topic] != truth->value[topic] && (!has_gap || truth->is_in_log[topic]))
             world_violation("cache_is_true", "%s has %u for topic %u, but its broker has %u",
                             c->name, c->content.value[topic], topic, (uint32_t)truth->value[topic]);
-    if (c->kind == CLEAN_MQTT && !has_bypassed && faults_retention_ms(c->broker) == 0 &&
+    if (c->kind == CLEAN_MQTT && !has_bypassed && !may_have_trimmed() &&
         c->content.repeat_count > truth->loser_count)
         world_violation("repeat_has_cause", "%s got %u repeats", c->name, c->content.repeat_count);
 }
@@ -310,10 +330,13 @@ caches_judge(void)
         struct truth truth = {0};
         if (!machine_is_member(broker))
             continue;
-        CHECK(inspect_file(broker,
-                           "SELECT topic, CAST(CAST(body AS TEXT) AS INTEGER) FROM retained WHERE "
-                           "topic GLOB 'value/*'",
-                           note_value, &truth));
+        CHECK(inspect_file(
+            broker,
+            "SELECT topic, CAST(CAST(body AS TEXT) AS INTEGER), CAST(body AS TEXT) IN "
+            "(SELECT CAST(body AS TEXT) FROM messages m JOIN topics t ON t.id = m.topic "
+            "WHERE name GLOB 'value/*') IS 1 FROM retained WHERE "
+            "topic GLOB 'value/*'",
+            note_value, &truth));
         CHECK(inspect_file(
             broker,
             "SELECT count(*) FROM (SELECT m.lamport <= max(m.lamport) OVER (PARTITION BY topic "
