@@ -413,6 +413,13 @@ broker_set_retire_ms(struct broker *b, uint64_t ms)
     b->journal.retire_ms = ms;
 }
 
+static uint64_t
+find_retired_head(const struct journal *j, uint64_t stream)
+{
+    const struct retired *r = journal_retired(j, stream);
+    return r ? r->head : 0;
+}
+
 static void
 on_retired(struct broker *b, uint32_t i, const struct frame *f)
 {
@@ -426,7 +433,17 @@ on_retired(struct broker *b, uint32_t i, const struct frame *f)
     for (uint32_t k = 0; k < f->retired.count && is_early; k++)
         if (f->retired.at[k].stamp > b->lag.retired_stamp)
             b->lag.retired_stamp = f->retired.at[k].stamp;
+    struct mark *had          = arena_take(&b->out.arena, (f->retired.count + 1) * sizeof *had);
+    uint32_t     missed_count = 0;
+    for (uint32_t k = 0; k < f->retired.count; k++) {
+        uint64_t stream = f->retired.at[k].id;
+        had[k]          = (struct mark){stream, find_retired_head(&b->journal, stream)};
+    }
     gossip_on_retired(&in, &f->retired);
+    for (uint32_t k = 0; k < f->retired.count; k++)
+        if (find_retired_head(&b->journal, had[k].stream) > had[k].seq)
+            had[missed_count++] = had[k];
+    sessions_on_missed(&b->sessions, &b->journal, had, missed_count);
     if (b->journal.retirements > before)
         sessions_told_retired(&b->sessions, &b->journal);
 }

@@ -521,6 +521,34 @@ sessions_on_commit(struct sessions *all, uint64_t lsn)
     }
 }
 
+static void
+add_missed_gap(struct sessions *all, struct session *s, const struct journal *j, struct mark had)
+{
+    struct mark head = {had.stream, journal_retired(j, had.stream)->head};
+    uint64_t    seq  = seen_seq(&s->seen, had.stream);
+    if (seq >= head.seq)
+        return;
+    if (s->state == SESSION_HEAD)
+        s->stamp = highest(s->stamp, session_end_stamp(s, j));
+    bool has_read = s->state == SESSION_HEAD || (seq == 0 && s->retired_at == SESSION_NAMED_ALL &&
+                                                 vector_seq(&s->gone, had.stream) == 0);
+    wake(all, s, j, NULL, session_end_lsn(s, j) + 1, 0);
+    if (has_read && had.seq > 0)
+        note(s, had, 0);
+    enum err e = vector_raise(&s->gone, head);
+    (void)e; /* LIMIT: the client gets thousands of other gaps */
+}
+
+void
+sessions_on_missed(struct sessions *all, const struct journal *j, const struct mark *had,
+                   uint32_t count)
+{
+    struct session *s;
+    for (uint32_t at = 0; count > 0 && (s = pool_next(&all->pool, &at));)
+        for (uint32_t i = 0; i < count && !s->by_time && !s->ignores_gaps; i++)
+            add_missed_gap(all, s, j, had[i]);
+}
+
 void
 sessions_retired(struct sessions *all, const struct journal *j, uint64_t stream)
 {
@@ -531,6 +559,8 @@ sessions_retired(struct sessions *all, const struct journal *j, uint64_t stream)
     drop_below(all);
     for (uint32_t at = 0; (s = pool_next(&all->pool, &at));) {
         struct mark head = {r->id, r->head};
+        if (s->state == SESSION_HEAD && !s->ignores_gaps && r->stored && r->stored->head < r->head)
+            add_missed_gap(all, s, j, (struct mark){r->id, r->stored->head});
         if (s->state == SESSION_HEAD) /* it may have seen more of it elsewhere */
             journal_drop_retired(j, &s->seen.more, highest(s->stamp, session_end_stamp(s, j)));
         if (s->state == SESSION_HEAD || s->by_time || seen_seq(&s->seen, head.stream) >= head.seq)

@@ -104,6 +104,10 @@ void sessions_set_disk_failing(struct sessions *all, bool is_failing);
 void session_take_live(struct sessions *all, struct session *from, struct session *to);
 /* A stream was retired just now: no page will name what was not read of it. */
 void sessions_retired(struct sessions *all, const struct journal *j, uint64_t stream);
+/* Peers have retired these streams beyond the marks in `had`, up to which this broker knew them.
+ * The log gets no gap for the rest, so each open session gets one of its own. */
+void sessions_on_missed(struct sessions *all, const struct journal *j, const struct mark *had,
+                        uint32_t count);
 /* Peers told of streams that are retired, and of which nothing was ever here. */
 void sessions_told_retired(struct sessions *all, const struct journal *j);
 /* Sessions that have dropped a stream resume at its retired head.  Call it after each step that may

@@ -240,4 +240,60 @@ SCENARIO(an_early_retirement_does_not_end_a_stream_that_others_keep)
     expect_within(PATIENCE_MS, is_text(stored(C, "t"), "1 2"));
 }
 
+static void
+collect_bytes(void *text, struct str bytes)
+{
+    *(const char **)text = text_of("%s%.*s", *(const char **)text, STR_ARG(bytes));
+}
+
+static void
+fail_on_close(void *text, enum line_end why)
+{
+    kit_fail("the reader's connection has ended (%d) after %s", (int)why, *(const char **)text);
+}
+
+/* A publishes behind a cut and retires its stream, so no log gets a gap.  The reader at B would not
+ * learn that it has missed a message. */
+static void
+miss_end_of_stream(bool has_met_stream)
+{
+    static const struct line_events events = {.bytes = collect_bytes, .closed = fail_on_close};
+    static const char              *text   = "";
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(2);
+    world_run_for(3000);
+    line_send(line_open(SITE_OUTSIDE, B, &events, &text),
+              STR("{\"type\":\"subscribe\",\"topic\":\"t\",\"cursor\":\"earliest\"}\n"));
+    expect_http(201, A, "POST /topics/t?acks=2", "read");
+    net_isolate(1u << B);
+    if (!has_met_stream) {
+        stop_broker(A);
+        start_broker(A);
+    }
+    const char *id = member_of(expect_http(201, A, "POST /topics/t", "missed"), "id");
+    pass_days(8);
+    text = "";
+    net_heal_all();
+    await_cluster();
+    world_run_for(5000);
+    expect_that(strstr(text, "\"gap\"") && strstr(text, text_of("%.16s", id)));
+
+    text = "";
+    net_reset(A, B);
+    expect_http(201, A, "POST /topics/t", "new");
+    world_run_for(10000);
+    expect_that(strstr(text, "\"new\"") && !strstr(text, "\"gap\""));
+}
+
+SCENARIO(a_reader_gets_a_gap_for_the_end_of_a_stream_that_retired_behind_a_cut)
+{
+    miss_end_of_stream(true);
+}
+
+SCENARIO(a_reader_gets_a_gap_for_a_whole_stream_that_retired_behind_a_cut)
+{
+    miss_end_of_stream(false);
+}
+
 SCENARIOS_MAIN
