@@ -188,6 +188,33 @@ SCENARIO(a_clearing_outlasts_the_log)
     accepts(a, "topic=t payload=");
 }
 
+/* Broken if the repeat for a session that was on both sides cancels such a clearing. */
+SCENARIO(a_supplied_clearing_outlasts_a_repeat)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "15s");
+    start_cluster(2);
+    struct actor *a = connects(B, "client=cache expiry=3600 receive_maximum=1");
+    subscribes(a, "filter=t filter=u qos=1");
+    expect_http(201, B, RETAIN, "old");
+    accepts(a, "payload=old");
+    world_run_for(15000);
+    net_isolate(1u << A);
+    world_run_for(8000);
+    reconnects(a, A, "present=1");
+    world_run_for(2000);
+    disconnects(a);
+    expect_http(201, A, RETAIN, "");
+    expect_http(201, A, "POST /topics/other", "z");
+    expect_within(120000, (world_run_for(1000), is_text(stored(A, "other"), "")));
+    reconnects(a, B, "present=1");
+    expect_http(201, B, "POST /topics/u", "closes");
+    receives(a, "PUBLISH payload=closes");
+    heal();
+    sends(a, "PUBACK");
+    accepts(a, "topic=t payload=");
+}
+
 /* Broken if a slow client of a broker that was behind gets an old clearing after the value. */
 SCENARIO(a_clearing_of_the_past_does_not_follow_the_value)
 {

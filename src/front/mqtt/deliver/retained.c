@@ -39,7 +39,10 @@ struct retained_sender {
     /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn, and the
      * supplied ones (core/supplied.h) up to this position. */
     uint64_t past_lsn, last_supplied;
-    bool     sends_cleared; /* the client may hold values that have been cleared since */
+    /* The client has values already.  A repeat replaces the pass for the supplied messages, so it
+     * has to bring their clearings. */
+    bool is_repeat;
+    bool sends_cleared; /* the client may hold values that have been cleared since */
 
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
@@ -123,6 +126,7 @@ mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
         if (vector_copy(&s->retained->settled, settled) != ERR_OK)
             vector_reset(&s->retained->settled);
     }
+    s->retained->is_repeat = true;
     if (position == 0 || s->resumes_by_vector)
         position = server_lsn(s->server);
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {
@@ -289,6 +293,8 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         if (!is_due_in_pass(r, subscription, e, position) || is_settled ||
             server_is_deleted(conn_server(c), e))
             continue;
+        if (e->body.n == 0 && !r->sends_cleared && position == SUPPLIED_BEFORE)
+            continue;
         subscription->has_got_retained = true;
         mqtt_send_retained(c, m, e, subscription);
     }
@@ -298,10 +304,11 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
 static void
 request_page(struct conn *c, struct retained_sender *r)
 {
+    bool reads_cleared = r->sends_cleared || (r->is_repeat && r->last_supplied > SUPPLIED_BEFORE);
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
     r->serial       = ++mqtt_server_of(c)->retained_read_count;
     enum err e      = server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES,
-                                 r->sends_cleared ? STANDING_CLEARED : STANDING_EARLY, r->serial);
+                                 reads_cleared ? STANDING_CLEARED : STANDING_EARLY, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);
