@@ -90,6 +90,10 @@ SCENARIO(the_old_will_is_stored_before_connack)
     publishes(lamp, "topic=state payload=online qos=1");
     world_run_for(3000);
     expect_text(stored(A, "state"), "offline online");
+    /* B has waited for the deletion of the will's record too, and has not added a second one. */
+    expect_text(query(A, "SELECT count(*) FROM messages WHERE headers LIKE 'record: mqtt-will%%' "
+                         "AND length(body) = 0"),
+                "1");
 }
 
 /* C would not answer a TAKE that A relays before C has heard of the link between A and B.  B would

@@ -64,6 +64,15 @@ expect_repair_by_publisher(uint32_t broker, const char *outdated, const char *st
 
 /* ---- each will once ---- */
 
+/* A broker discards a record that has outlasted its will, so only that deletion shows the fault. */
+static void
+expect_no_discarded_record(void)
+{
+    expect_text(query(A, "SELECT count(*) FROM messages WHERE headers LIKE 'record: mqtt-will%%' "
+                         "AND headers NOT LIKE '%%sent: 1%%' AND length(body) = 0"),
+                "0");
+}
+
 /* The old broker and the new one would both publish the will. */
 SCENARIO(a_takeover_stores_the_will_once)
 {
@@ -128,6 +137,7 @@ SCENARIO(a_stop_stores_the_will_once)
     start_broker(A);
     heal_and_settle();
     expect_text(stored(A, "state"), "online offline online");
+    expect_no_discarded_record();
 }
 
 /* A broker with an empty disk fetches the log while it compares its records.  It would take the
@@ -151,6 +161,7 @@ SCENARIO(a_broker_with_an_empty_disk_does_not_revive_a_sent_will)
     heal_and_settle();
     expect_text(query(A, "SELECT count(*) FROM log WHERE CAST(body AS TEXT) = 'off'"),
                 text_of("%d", LAMPS));
+    expect_no_discarded_record();
 }
 
 /* A restarted broker would publish a will from its disk that another broker has published. */
@@ -1073,6 +1084,24 @@ SCENARIO(a_will_that_outlasts_a_full_disk_and_a_stop_is_sent_once)
     lamp_connects(A, "clean");
     world_run_for(15000);
     expect_text(stored(A, "state"), "online offline online");
+}
+
+/* The restarted broker passes its will to the coordinator without the id of the will's record. */
+SCENARIO(a_will_that_a_proxy_has_sent_is_not_sent_again_from_its_record)
+{
+    start_cluster(3);
+    lamp_connects(A, "clean");
+    world_run_for(11000);
+    disk_set_full(A, true);
+    world_run_for(5000);
+    expect_http(507, A, "POST /topics/other", "x");
+    machine_stop(A);
+    world_run_for(1000);
+    machine_start(A);
+    expect_within(8000, is_text(stored(B, "state"), "online offline"));
+    lamp_connects(B, "clean");
+    world_run_for(15000);
+    expect_text(stored(B, "state"), "online offline online");
 }
 
 /* When the disk works again, the broker goes on refusing messages for a moment. */

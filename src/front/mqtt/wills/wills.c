@@ -437,16 +437,25 @@ is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
     return is_held_here(mqtt, r) || mqtt_records_is_being_deleted(mqtt, r->key);
 }
 
-/* Like read_will(), but also returns false if this process has written the record.  Its session
- * has then dealt with the will, and only the deletion is missing.  The same holds for a will that
- * an earlier process has left to this one because its disk was full. */
+/* Returns true if the record's will is in the log, or on its way there.  A record can outlast its
+ * will: after a restart, a broker that still owes a will no longer knows the id of the record. */
+static bool
+is_published(const struct mqtt_server *mqtt, const struct record *r, struct str topic)
+{
+    uint64_t                rank = read_rank(r), client = mqtt_key_client(r->key);
+    const struct last_word *w = mqtt_state_find_word(mqtt, client);
+    if (rank != 0 && mqtt_state_best_rank(mqtt, client, topic) == rank + 1)
+        return true;
+    return w && w->state == WORD_SAID && mqtt_ranks_are_of_one_connection(rank, w->message->rank);
+}
+
+/* Like read_will(), but also returns false if only the deletion of the record is missing: some
+ * broker has published the will, or this process has written the record and dealt with the will. */
 static bool
 read_unresolved_will(const struct mqtt_server *mqtt, const struct record *r, struct parsed_will *f)
 {
-    const struct last_word *w = mqtt_state_find_word(mqtt, mqtt_key_client(r->key));
     return read_will(r, f) && f->nonce != server_nonce(mqtt->server) &&
-           !(w && w->state == WORD_SAID &&
-             mqtt_ranks_are_of_one_connection(read_rank(r), w->message->rank));
+           !is_published(mqtt, r, f->will.topic);
 }
 
 /* Does a later process run at the broker that wrote the record?  That process has the will on its
@@ -480,8 +489,7 @@ mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct taken *taken, bool
 }
 
 /* Returns true if the client of the record `index`, whose will is `will`, has connected again
- * since, or if the will is in the log already.  The records are sorted by key, so those of one
- * client are adjacent. */
+ * since.  The records are sorted by key, so those of one client are adjacent. */
 static bool
 is_superseded(const struct mqtt_server *mqtt, const struct record_set *records, uint32_t index,
               const struct stored_will *will)
@@ -493,7 +501,7 @@ is_superseded(const struct mqtt_server *mqtt, const struct record_set *records, 
     const struct last_word    *w    = mqtt_state_find_word(mqtt, client);
     if ((s && s->conn) || rank == 0)
         return s && s->conn;
-    if ((s && s->will && s->will->rank > rank) || best == rank + 1 ||
+    if ((s && s->will && s->will->rank > rank) ||
         mqtt_rank_connection(best) > mqtt_rank_connection(rank) ||
         (w && mqtt_rank_connection(w->message->rank) >= mqtt_rank_connection(rank)))
         return true;
