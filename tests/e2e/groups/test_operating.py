@@ -135,8 +135,10 @@ def test_a_full_log_is_announced_and_its_losses_are_counted(cluster):
 
     def publish_until(code):
         nonlocal published
-        publish_lines(broker, "t/a", ["x" * 2000 + "\n"] * 50)
-        published += 50
+        publish_lines(broker, "t/a", ["x" * 2000 + "\n"] * 150)
+        published += 150
+        # The broker looks at its groups once a second, and an unpaced test would fill the whole log in between.
+        wait_for(lambda: sum(map(show(broker).get, ["backlog", "removed"], [0, 0])) == published, 30, "the figures")
         return code in [warning["code"] for warning in show(broker).get("warnings", [])]
 
     def is_counted():
