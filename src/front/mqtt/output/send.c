@@ -116,18 +116,19 @@ write_own_properties(struct buf *to, const struct mqtt_conn *m, const struct sen
 bool
 mqtt_write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
 {
-    struct mqtt_server  *mqtt   = mqtt_server_of(c);
-    bool                 is_new = false;
-    uint16_t             alias  = s->is_resend ? 0 : find_alias(m, s->entry->topic, &is_new);
-    struct mqtt_outgoing sent   = {
-          .qos = s->qos,
-          .dup = s->is_resend || s->was_sent_elsewhere,
-          .retain =
-              (s->is_retained && !s->is_winner) || (s->meta.retain && s->match->retain_as_published),
-          .id       = s->id,
-          .topic    = alias != 0 && !is_new ? STR("") : s->entry->topic,
-          .payload  = s->entry->body,
-          .is_large = entry_is_large(s->entry),
+    struct mqtt_server *mqtt       = mqtt_server_of(c);
+    bool                is_new     = false;
+    uint16_t            alias      = s->is_resend ? 0 : find_alias(m, s->entry->topic, &is_new);
+    bool                is_flagged = s->is_retained && !s->is_winner;
+
+    struct mqtt_outgoing sent = {
+        .qos      = s->qos,
+        .dup      = s->is_resend || s->was_sent_elsewhere,
+        .retain   = is_flagged || (s->meta.retain && s->match->retain_as_published),
+        .id       = s->id,
+        .topic    = alias != 0 && !is_new ? STR("") : s->entry->topic,
+        .payload  = s->entry->body,
+        .is_large = entry_is_large(s->entry),
     };
     if (m->version == MQTT_5) {
         sent.properties = m->has_trails || m->wants_sender ? STR("") : s->meta.properties;
