@@ -671,8 +671,9 @@ refuse_not_leased(const struct group_answers *a, uint32_t first, struct group_re
                  by->broker, id, more);
     else if (has_name)
         snprintf(w->why, sizeof w->why,
-                 "your lease of the message %s%s has ended: %s at the broker %s has it", id, more,
-                 by->name[0] != '\0' ? by->name : "a worker", by->broker);
+                 "your lease of the message %s%s has ended: %.*s at the broker %.*s has it", id,
+                 more, (int)sizeof by->name, by->name[0] != '\0' ? by->name : "a worker",
+                 (int)sizeof by->broker, by->broker);
     else if (is_taken)
         snprintf(w->why, sizeof w->why, "your lease of the message %s%s has ended", id, more);
     else

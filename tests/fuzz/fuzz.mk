@@ -18,7 +18,7 @@ FUZZ_CC      ?= clang
 FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config \
                 $(addprefix history/,decode series store influx)
 FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/portable io/resolve io/secret io/zone front/websocket front/http/hosts \
-                  front/decimal front/inquiry front/render front/http/origin server/access/users jetstream/message jetstream/nats_url \
+                  front/decimal front/inquiry front/key_hash front/render front/http/origin server/access/users jetstream/message jetstream/nats_url \
                   jetstream/notice jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
 FUZZ          = $(BUILD)/fuzz
 FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) $(LLHTTP_CFLAGS) -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
