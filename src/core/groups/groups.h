@@ -310,7 +310,7 @@ enum group_end {
     GROUP_LATER,  /* the worker cannot do the work now; does not count as an attempt */
     GROUP_BACK,   /* the worker never saw the message; it is free again at once */
     GROUP_GONE,   /* retention has removed the message; it counts as done */
-    /* What is said of GROUP_FAILED also holds for these two. */
+    /* The rules for GROUP_FAILED also apply to the next two endings. */
     GROUP_LOST,     /* the lease has expired, or its worker has left */
     GROUP_REJECTED, /* no retry will help, so this attempt is the last */
 };

@@ -2,8 +2,8 @@
  *
  * Earlier releases could not read a definition with further options.  So each of these has only a
  * record "group/ID/OPTION" with its value, which precedes the definition.  The value 0 deletes the
- * record.  It has no generation, so it outlasts a rewind, and creating or removing the group has to
- * reset it. */
+ * record.  The record has no generation, so it outlasts a rewind, and has to be reset when the
+ * group is created or removed. */
 #ifndef CORE_GROUPS_GROUPS_ALARMS_H
 #define CORE_GROUPS_GROUPS_ALARMS_H
 

@@ -42,7 +42,7 @@ struct group_summary {
     bool             has_undated; /* an open job is known only from a record, and may be older */
 };
 
-/* What this broker has logged about one warning.  Only the server uses these fields. */
+/* The server uses these fields to limit its log lines about one warning. */
 struct group_logged {
     uint64_t    level;
     struct mono quiet_until;

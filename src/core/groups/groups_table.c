@@ -527,8 +527,8 @@ apply_definition(struct group *g, const struct record *r)
 }
 
 /* A deletion begins a new series, and so outranks any rewinds on the other side of a cut.  Releases
- * up to 0.4.0 add 1 instead.  Beside them, nobody can rewind, and a deletion also adds 1, so that
- * it does not outrank a new group of theirs. */
+ * up to 0.4.0 add 1 instead.  While such a broker is a member, rewinds are refused, and a deletion
+ * also adds 1, so that it does not outrank a group which that broker creates anew. */
 static uint64_t
 next_generation(const struct group *g, const struct group_definition *definition)
 {
