@@ -116,7 +116,7 @@ read_line(struct history_input *in, struct str *line)
         e = lines_next(&in->lines, LINES_WAIT, line);
         in->line += e == ERR_OK || e == ERR_LIMIT;
         if (e == ERR_LIMIT)
-            history_complain(in, "it is too long");
+            history_complain(in, "it is longer than the limit of 16 MiB");
     }
     if (e == ERR_IO) {
         fprintf(stderr, "hearsay import: cannot read the file: %s\n", strerror(errno));
@@ -340,8 +340,11 @@ history_accepts(struct history_input *in, struct str topic, int64_t ms)
     const char *why = client_topic_problem(topic);
     if (!why && influx_topic_has_prefix(topic)) /* a forecast lies in the future */
         return true;
-    if (!why && ms > in->now_ms + READING_AHEAD_MS)
+    if (!why && ms > in->now_ms + READING_AHEAD_MS) {
         why = "its time lies in the future";
+        in->future_count += in->bad_line != in->line;
+        in->next_day_count += in->bad_line != in->line && ms < in->now_ms + DAY_MS;
+    }
     if (why)
         history_complain(in, why);
     in->reserved_count += !why && topic.p[0] == '$';
@@ -568,18 +571,18 @@ history_read(struct history_input *in)
         if (in->layout.is_given || !history_read_influx(in, head))
             history_refuse(in, "--database takes only line protocol with times, as influx_inspect "
                                "or influx_export.py writes it (docs/guides/GRAFANA.md)");
-    } else if (in->layout.is_for_tables) {
-        if (!history_read_table(in, head))
-            history_refuse(in, "it is not a table, so leave out the options for tables");
     } else if (in->layout.is_given) {
-        if (!history_read_influx(in, head) && !history_read_table(in, head))
-            history_refuse(in, "it is not a table, so leave out the options for tables");
+        if ((in->layout.is_for_tables || !history_read_influx(in, head)) &&
+            !history_read_table(in, head))
+            history_refuse(in, "it is not a table within " HISTORY_HEAD_LIMIT
+                               ", so leave out the options for tables");
     } else if (text_clean_value(head).n == 0 || str_starts(text_clean_value(head), STR("{")))
         read_objects(in);
     else if (!history_read_influx(in, head) && !history_read_table(in, head))
         history_refuse(
-            in, "it is neither the output of 'hearsay export' or 'hearsay export --history', nor a "
-                "table with a column of times, nor InfluxDB's line protocol");
+            in,
+            "it is neither the output of 'hearsay export' or 'hearsay export --history', nor a "
+            "table with a column of times in " HISTORY_HEAD_LIMIT ", nor InfluxDB's line protocol");
     if (in->failure == ERR_OK)
         name_changes_judge(in);
     for (size_t i = 0; in->failure == ERR_OK && i < in->spool.names.count; i++) {

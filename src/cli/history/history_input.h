@@ -26,6 +26,8 @@
     "write the readings with 'hearsay export --history'. If it does have readings, give "          \
     "--time-column time"
 
+#define HISTORY_HEAD_LIMIT "the first 200 rows and 64 KiB"
+
 /* These titles count the rows within a timestamp, so their numbers start over like ids. */
 #define HISTORY_COUNTER_TITLES "ms,msec,millis,milliseconds,sec,second,seconds,sample,seq,sequence"
 
@@ -77,6 +79,7 @@ struct history_input {
     uint64_t   bad_line;               /* the line of the last complaint */
     uint64_t   reserved_count;         /* entries left out because their topic begins with $ */
     uint64_t   reserved_message_count; /* of those; unlike the others, they never were series */
+    uint64_t   future_count, next_day_count; /* lines in the future; those that a zone explains */
     uint64_t   warning_count;
     struct buf notes, warnings;
     struct buf joined, path;

@@ -187,6 +187,7 @@ add_cell(struct table_file *f, const struct column *c, struct str cell, struct s
         struct unit      unit = c->title_unit;
         if (name.n > 0 || f->in->layout.units)
             unit = choose_unit(f, c, name, &r->number);
+        f->table.hour_count[f->table.hour]++;
         history_add_measured(f->in, &item, unit.name.n > 0 ? &unit : NULL);
     } else if (n.kind == CELL_NUMBER ||
                (n.kind == CELL_MALFORMED && (c->is_strict || (c->kind_count[CELL_NUMBER] > 0 &&
@@ -256,6 +257,7 @@ add_row(struct table_file *f)
     f->in->source = 0;
     for (size_t i = 0; t->repeats_are_copies && i < f->row.used_count; i++)
         f->in->source = (uint32_t)((f->in->source + hash64(f->row.cell[i])) * 31) | 1;
+    t->hour_count[t->hour] += t->single[COLUMN_KIND] != NO_COLUMN || table_has_messages(t);
     if (t->single[COLUMN_KIND] != NO_COLUMN) {
         add_exported_row(f, item.time_ns);
         return;
@@ -329,11 +331,8 @@ finish_table(struct table_file *f)
             !table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN;
         history_begin_step(f->in);
         convert_rows(f);
+        table_judge_instants(f);
     }
-    if (t->skipped_time_count > 0)
-        history_note(f->in,
-                     "warning: %llu times lie in the hour that summer time skips; check the zone",
-                     (unsigned long long)t->skipped_time_count);
     map_fini(&t->folds);
     mem_free(t->zone);
     arena_fini(&t->arena);

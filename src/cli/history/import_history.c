@@ -339,8 +339,9 @@ report_counts(const struct history_input *in, const struct options *o, const str
         cli_sayf(
             o,
             "the broker left out %llu row%s older than its option statistics, or excluded by a "
-            "[topic] section or a limit\n",
-            (unsigned long long)a->refused_count, history_plural(a->refused_count));
+            "[topic] section or a limit (%d series, %d fields for each topic)\n",
+            (unsigned long long)a->refused_count, history_plural(a->refused_count),
+            STATISTICS_SERIES_MAX, STATISTICS_FIELDS_MAX);
 }
 
 static int
@@ -357,9 +358,12 @@ report(struct history_input *in, const struct options *o, const struct sender *s
             "the file has. To replace such an hour, import all of its readings\n",
             (unsigned long long)sum->bare);
     if (in->spool.refused_count > 0)
-        cli_sayf(o, "%llu reading%s beyond the limits on series and fields\n",
+        cli_sayf(o,
+                 "%llu reading%s beyond the limits of %d series, and %d fields for each topic: "
+                 "choose columns with --column, or check the names with --dry-run\n",
                  (unsigned long long)in->spool.refused_count,
-                 in->spool.refused_count == 1 ? " is" : "s are");
+                 in->spool.refused_count == 1 ? " is" : "s are", STATISTICS_SERIES_MAX,
+                 STATISTICS_FIELDS_MAX);
     const uint64_t reserved_count = in->reserved_count - in->reserved_message_count;
     if (reserved_count > 0)
         cli_sayf(o,

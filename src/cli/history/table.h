@@ -4,7 +4,8 @@
  * 05/06/2025 is in June.  So a table is read twice.  The *survey* counts the forms of each column's
  * cells, and copies the rows to a temporary file, since a pipe cannot be read again.  The
  * *judgement* gives each column a role and a format, or refuses the file.  Only then do the copied
- * rows become readings.  In joined files, each different header begins another table.
+ * rows become readings.  In joined files, each different header begins another table.  The readings
+ * wait in a spool, so their instants can still refute the judgement before anything is stored.
  *
  *     table_header.c   rows, the header, and the columns of the time
  *     table_columns.c  the survey and the judgement
@@ -20,7 +21,7 @@
 #include "cli/history/history_input.h"
 
 enum { COLUMNS_MAX = 2000, NO_COLUMN = COLUMNS_MAX, TIME_COLUMNS_MAX = 7, DISTINCT_BITS = 4096 };
-enum { HEAD_ROWS = 128 };
+enum { HEAD_ROWS = 128, STRAY_ROWS = 3 };
 
 struct table_row {
     struct buf bytes;             /* each cell after its length, unless the cells are borrowed */
@@ -65,10 +66,12 @@ struct column {
     uint8_t    seen[DISTINCT_BITS / 8];
     struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
     uint64_t   state_count;                 /* different cells that are words such as "idle" */
-    double     min, max;                    /* of the cells with only digits, like the next */
-    uint64_t   round_count;                 /* multiples of 5 */
-    double     head[HEAD_ROWS];             /* the numbers in the first rows, or 0 */
-    struct rival *rival; /* NULL unless the column may be the one with the times */
+    double     min, max;                    /* of the cells with only digits, like the next three */
+    double     previous;
+    uint64_t   adjacent_count;  /* those that differ by 1 from the previous one */
+    uint64_t   round_count;     /* multiples of 5 */
+    double     head[HEAD_ROWS]; /* the numbers in the first rows, or 0 */
+    struct rival *rival;        /* NULL unless the column may be the one with the times */
     bool          varies, has_units, is_in_first_row;
     bool          is_shared; /* one of its series has rows with different names */
 
@@ -89,7 +92,14 @@ struct order_survey {
     int64_t  first_ms, previous_ms, min_ms, max_ms;
     int64_t  step_ms;     /* the smallest change, or 0 */
     bool     turns_early; /* in their first hour, the times go back and forth, or repeat */
+    uint64_t future_count;
+    /* The changes of the date, and those that take about a year or more, at most a week, and at
+     * most half a day, as when a logger runs through midnight. */
+    uint64_t date_count, yearly_count, daily_count, midnight_count;
 };
+
+/* Where a local time lies when summer time begins. */
+enum spring_hour { HOUR_ORDINARY, HOUR_SKIPPED, HOUR_AFTER_SKIPPED, SPRING_HOURS };
 
 struct table {
     struct arena   arena;
@@ -126,11 +136,13 @@ struct table {
     bool            repeats_are_copies; /* of rows with one series and time */
 
     /* table_zone.c */
-    struct zone *zone; /* NULL: that of the process */
-    struct str   zone_name;
-    struct map   folds;
-    int64_t      cached_day, offset_ms[2]; /* before and after that day */
-    uint64_t     skipped_time_count;
+    struct zone     *zone; /* NULL: that of the process */
+    struct str       zone_name;
+    struct map       folds;
+    int64_t          cached_day, offset_ms[2]; /* before and after that day */
+    enum spring_hour hour;                     /* of the latest instant */
+    uint64_t         hour_count[SPRING_HOURS]; /* of the numbers and messages */
+    int64_t          winter_offset_ms;
 };
 
 /* The rows between the two passes. */
@@ -149,6 +161,7 @@ struct table_file {
     struct history_input *in;
     uint8_t               separator; /* a blank for the aligned columns of the influx shell */
     uint64_t              header_rows, remark_count;
+    uint64_t              lost_titles_row; /* above the header; its titles may be the better ones */
     bool                  is_windows_text;
     bool begins_like_chart, begins_like_web_ui; /* like `history --columns`, or a saved chart */
     struct table      table;
@@ -174,6 +187,12 @@ static inline bool
 table_clashes_often(const struct table *t)
 {
     return t->clash_count > 0 && 10 * t->clash_count >= t->row_count;
+}
+
+static inline bool
+table_has_few(const struct table *t, uint64_t row_count)
+{
+    return 20 * row_count <= t->row_count;
 }
 
 static inline bool
@@ -253,5 +272,7 @@ void table_choose_zone(struct table_file *f);
  * table's order, or after refusing the file. */
 bool table_find_instant(struct table_file *f, const struct cell_time *time, uint64_t series,
                         int64_t *ns);
+/* Refuses the file if its instants contradict a zone or an order that no option has given. */
+void table_judge_instants(struct table_file *f);
 
 #endif

@@ -10,6 +10,7 @@
 
 enum { SUMMANDS_MIN = 3, COMPARED_BYTES = 12 << 20, OWNERS_MAX = 50000, EXAMPLE_BYTES = 64 };
 
+#define YEAR_2002_MS INT64_C(1009843200000)
 #define VALUE_TITLES "value,_value,state"
 
 static const char *const titles_of[SINGLE_ROLES] = {
@@ -166,6 +167,13 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
             o->first_ms = o->previous_ms = o->min_ms = o->max_ms = ms;
         if (ms != o->previous_ms && (o->step_ms == 0 || llabs(ms - o->previous_ms) < o->step_ms))
             o->step_ms = llabs(ms - o->previous_ms);
+        if (time_index(ms, DAY_MS) != time_index(o->previous_ms, DAY_MS)) {
+            o->date_count++;
+            o->yearly_count += llabs(ms - o->previous_ms) >= 300 * DAY_MS;
+            o->daily_count += llabs(ms - o->previous_ms) <= 7 * DAY_MS;
+            o->midnight_count += llabs(ms - o->previous_ms) <= DAY_MS / 2;
+        }
+        o->future_count += ms > f->in->now_ms + DAY_MS;
         o->rise_count += ms > o->previous_ms;
         o->fall_count += ms < o->previous_ms;
         o->turns_early |= o->max_ms - o->min_ms < HOUR_MS &&
@@ -215,6 +223,8 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     if (n.is_digits) {
         c->min = c->digits_count == 1 || n.value[0] < c->min ? n.value[0] : c->min;
         c->max = n.value[0] > c->max ? n.value[0] : c->max;
+        c->adjacent_count += c->digits_count > 1 && fabs(n.value[0] - c->previous) == 1;
+        c->previous = n.value[0];
         c->round_count += cell.p[cell.n - 1] == '0' || cell.p[cell.n - 1] == '5';
     }
     for (int mark = 0; mark < DECIMAL_MARKS; mark++)
@@ -332,6 +342,29 @@ table_row_has_sums(const struct table_file *f, bool is_surveyed)
 
 /* ---- the judgement of times ---- */
 
+/* Tests t->order against the other orders that fit nearly all rows.  Returns the order that has no
+ * contradiction, or DATE_ORDERS if the user has to choose: with one row for each date, 25.06.18 and
+ * 25.06.19 may also be the yearly readings of a meter.  Those of 01.01. are not days of 2001. */
+static enum date_order
+test_order(const struct table *t)
+{
+    const struct order_survey *guess     = &t->orders[t->order];
+    const bool                 is_yearly = 2 * guess->yearly_count > guess->date_count;
+    const bool                 is_future = !table_has_few(t, guess->future_count);
+    enum date_order            verdict   = t->order;
+    for (const struct order_survey *o = t->orders; o < t->orders + DATE_ORDERS; o++) {
+        if (!table_has_few(t, t->row_count - o->count + o->future_count))
+            continue;
+        const bool rests_on_strays = o->count < guess->count;
+        if (2 * o->midnight_count > o->date_count && 2 * guess->daily_count <= guess->date_count &&
+            (is_yearly || is_future || rests_on_strays))
+            return (enum date_order)(o - t->orders);
+        if (is_yearly && 2 * o->daily_count > o->date_count && o->max_ms >= YEAR_2002_MS)
+            verdict = DATE_ORDERS;
+    }
+    return verdict;
+}
+
 static void
 judge_order(struct table_file *f)
 {
@@ -344,13 +377,19 @@ judge_order(struct table_file *f)
     t->order = o[ORDER_MDY].count > o[ORDER_DMY].count || (is_tie && day && month && month < day)
                    ? ORDER_MDY
                    : ORDER_DMY;
-    const struct order_survey *best = &o[t->order];
-    if (t->two_ways_count == 0 || (t->dots_count == t->two_ways_count && t->order == ORDER_DMY))
+    const struct order_survey *best        = &o[t->order];
+    const uint64_t             stray_count = t->row_count - best->count,
+                   lead                    = best->count - o[!t->order].count;
+    if (t->two_ways_count == 0)
         return;
     /* With the year first, the days 20/05/25 and 21/05/25 would be a year apart. */
     bool may_be_ymd = ymd->count >= best->count && ymd->max_ms < f->in->now_ms + DAY_MS &&
                       ymd->max_ms - ymd->min_ms <= best->max_ms - best->min_ms;
-    if (best->count == t->row_count && !may_be_ymd && (!is_tie || (day && month)))
+    const bool is_clear = (t->dots_count == t->two_ways_count && t->order == ORDER_DMY) ||
+                          (20 * stray_count <= lead && !may_be_ymd && (!is_tie || (day && month)));
+    const enum date_order guess = t->order;
+    t->order = day && month && day < month && guess == ORDER_DMY ? guess : test_order(t);
+    if (t->order == guess ? is_clear : t->order != DATE_ORDERS)
         return;
     t->order = DATE_ORDERS;
     if (t->iso_count <= t->two_ways_count)
@@ -363,7 +402,7 @@ judge_order(struct table_file *f)
 static void
 judge_times(struct table_file *f)
 {
-    static const char *const order_text[] = {", day first", ", month first", "", ""};
+    static const char *const order_text[] = {", day first", ", month first", ", year first", ""};
     struct table            *t            = &f->table;
     struct buf              *text         = &f->scratch;
     if (t->span_count == t->offset_count)

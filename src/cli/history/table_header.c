@@ -443,30 +443,59 @@ count_distinct_cells(const struct table_row *row)
     return count;
 }
 
+/* Returns true if the header so far has a different word above each column of f->row, except
+ * perhaps the first.  With two columns, a remark such as "Customer,Smith" has that, too. */
+static bool
+has_titles_for_row(const struct table_file *f, struct row_shape old)
+{
+    const size_t width = f->header.used_count;
+    return width >= 2 && f->row.used_count <= width && f->row.count >= width &&
+           old.number_count + old.date_count == 0 && !str_starts(f->header.cell[0], STR("#")) &&
+           count_distinct_cells(&f->header) + (f->header.cell[0].n == 0) == width &&
+           (width > 2 || old.has_time_title || (old.has_time_word && f->row.cell[0].n == 0));
+}
+
 /* Decides whether f->row, which is row `number`, is the header so far, or the units under it.  Of
- * several rows with an empty corner, the one with the most different cells has the titles. */
+ * several rows with an empty corner, the one with the most different cells has the titles.  A row
+ * such as "TS,RN,Deg C" or ",Avg,Avg" only describes the columns of better titles above it. */
 static void
 consider_header(struct table_file *f, struct row_shape s, uint64_t number)
 {
     const struct row_shape old = find_shape(&f->header);
-    bool follows               = number == f->header_rows + 1 && f->row.count <= f->header.count;
-    bool is_old_sure           = old.has_time_title && old.date_count == 0;
-    bool is_worse              = s.has_time_word ? is_old_sure && s.number_count > 0
+    bool       follows         = number == f->header_rows + 1 && f->row.count <= f->header.count;
+    bool       is_old_sure     = old.has_time_title && old.date_count == 0;
+    bool       is_worse        = s.has_time_word ? is_old_sure && s.number_count > 0
                                                  : is_old_sure || s.date_count > 0 ||
                                           (s.number_count > 0 && f->row.count <= f->header.count);
+    const bool is_below_titles =
+        follows && s.number_count + s.date_count == 0 && has_titles_for_row(f, old);
+    const int  lead = old.has_time_title + old.has_time_word - s.has_time_title - s.has_time_word;
+    const bool has_twins      = is_below_titles && count_distinct_cells(&f->row) < s.filled_count;
+    const bool lacks_names    = has_twins || s.unit_count > old.unit_count,
+               lacks_corner   = f->row.cell[0].n == 0;
+    const bool only_describes = lead > 0
+                                    ? old.has_time_title || lacks_corner || lacks_names
+                                    : lead == 0 && lacks_names && (lacks_corner || s.has_time_word);
     if (follows && s.unit_count > 0 && s.unit_count == s.filled_count && !s.has_time_word) {
         table_keep_row(&f->units, &f->row);
+    } else if (is_below_titles && (lacks_corner || !isdigit(f->row.cell[0].p[0])) &&
+               only_describes) {
+        if (s.unit_count > 0 && f->units.count == 0)
+            table_keep_row(&f->units, &f->row);
     } else if (f->row.used_count < 2 || (is_worse && !s.has_time_title)) {
         return;
     } else if (!follows || f->row.cell[0].n + f->header.cell[0].n > 0 || s.has_time_word ||
                count_distinct_cells(&f->row) >= count_distinct_cells(&f->header)) {
+        const bool has_only_units = f->header.cell[0].n == 0 && s.unit_count + 1 >= s.filled_count;
         table_keep_row(&f->header, &f->row);
         f->units.count = 0;
+        f->lost_titles_row =
+            is_below_titles && (has_twins || has_only_units || lead > 0) ? f->header_rows : 0;
     }
     f->header_rows = number;
 }
 
-enum finding { FOUND_NOTHING, FOUND_TITLES, FOUND_ROWS, FOUND_TABLE };
+enum finding { FOUND_NOTHING, FOUND_TITLES, FOUND_ROWS, FOUND_TOO_WIDE, FOUND_TABLE };
 
 /* Remarks such as "Period,2025-05-01,31" may look like readings.  So under a header that does not
  * mention a time, the search goes on for a few rows. */
@@ -476,7 +505,7 @@ search_header(struct table_file *f, struct str head)
     const char *given     = f->in->layout.header;
     size_t      fit_count = 0, bare_count = 0; /* of readings under the header, and without one */
     bool        is_likely = false;
-    f->header_rows = f->header.count = f->units.count = 0;
+    f->lost_titles_row = f->header_rows = f->header.count = f->units.count = 0;
     if (given)
         take_cells(f, &(struct str){(const uint8_t *)given, strlen(given)},
                    strchr(given, ';') ? ';' : ',', &f->header);
@@ -484,6 +513,8 @@ search_header(struct table_file *f, struct str head)
          number++) {
         table_take_row(f, &head, &f->row);
         const struct row_shape s = find_shape(&f->row), header = find_shape(&f->header);
+        if (f->row.is_damaged && f->row.count == COLUMNS_MAX && fit_count == 0)
+            return FOUND_TOO_WIDE;
         if (f->row.is_damaged || f->row.count < 2)
             continue;
         if (f->header.count > 0 && table_choose_time(f)) {
@@ -525,13 +556,19 @@ table_find_header(struct table_file *f, struct str head)
         (str_starts(line, STR("time,\"")) || str_starts(line, STR("time;\""))) &&
         line.p[line.n - 1] == '\r';
     f->is_windows_text = false; /* the head may end within a character */
+    if (best == FOUND_TOO_WIDE)
+        history_refuse(f->in, "the table exceeds the limit of %d columns: divide it", COLUMNS_MAX);
+    if (best == FOUND_TABLE && f->lost_titles_row > 0)
+        history_refuse(f->in,
+                       "the titles may be in row %llu or in the next one: "
+                       "name the columns, as in --header time,kitchen,hall",
+                       (unsigned long long)f->lost_titles_row);
     if (best == FOUND_ROWS)
         history_refuse(f->in,
                        "the table has no header: name its columns, as in --header time,power");
     if (best == FOUND_TITLES)
-        history_refuse(
-            f->in,
-            "no row has a time such as 2026-01-02 03:04:05: name the column with --time-column, "
-            "and its form with --time-format, such as '%%d.%%m.%%Y %%Hh%%M' or excel");
+        history_refuse(f->in, "no row has a time such as 2026-01-02 03:04:05 in " HISTORY_HEAD_LIMIT
+                              ": name the column with --time-column, and its form with "
+                              "--time-format, such as '%%d.%%m.%%Y %%Hh%%M' or excel");
     return best == FOUND_TABLE;
 }

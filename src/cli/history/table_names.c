@@ -26,6 +26,7 @@ enum {
 };
 
 #define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
+#define ROW_WORDS "measurement,reading,record,row,entry,sample,data,log"
 #define THING_WORDS                                                                                \
     "name,sensor,device,meter,room,location,place,site,station,host,node,circuit,register,"        \
     "channel,series,metric,measurement,parameter,variable,entity,item,tags,gerät,raum,ort,"       \
@@ -114,10 +115,13 @@ column_has_times(const struct column *c)
             cell_time_parse(c->first, NULL, &(struct cell_time){0}));
 }
 
+/* Among thousands of different cells, most hashes collide.  The logarithm corrects that. */
 static bool
 cells_recur(const struct column *c)
 {
-    return 2 * c->distinct_count <= c->filled_count && c->distinct_count < DISTINCT_BITS;
+    return 2 * c->distinct_count <= c->filled_count && c->distinct_count < DISTINCT_BITS &&
+           -1.5 * DISTINCT_BITS * log(1 - (double)c->distinct_count / DISTINCT_BITS) <=
+               (double)c->filled_count;
 }
 
 /* Two things that report together clash in half of the rows. */
@@ -158,6 +162,25 @@ has_spells(const struct table *t, const struct column *c)
            4 * (c->lone_count + count_restarts(t)) < c->change_count && !table_clashes_often(t);
 }
 
+/* Returns true if the cells identify rows instead of things.  Such a count may start over, as in
+ * joined downloads, but only after hours, whereas a logger polls all its sensors within minutes. */
+static bool
+counts_rows(const struct table *t, const struct column *c)
+{
+    const struct order_survey *o          = &t->orders[t->order % DATE_ORDERS];
+    const uint64_t             step_count = o->rise_count + o->fall_count;
+    if (step_count >= STRAY_ROWS && !cells_recur(c) && title_has_word(c->title, ROW_WORDS) &&
+        title_has_word(c->title, ID_WORDS ",number,no"))
+        return true;
+    if (step_count < NUMBERED_MAX || c->max - c->min < NUMBERED_MAX ||
+        10 * c->adjacent_count < 9 * (step_count > c->change_count ? step_count : c->change_count))
+        return false;
+    return c->max - c->min >= 0.9 * (double)c->change_count
+               ? 10 * count_restarts(t) <= step_count
+               : !table_clashes_often(t) && !title_has_word(c->title, THING_WORDS) &&
+                     (c->max - c->min) * (double)o->step_ms >= (double)HOUR_MS;
+}
+
 /* A "room" with 21 has its temperature, and a "sensor" with 0 and 1 may be a switch. */
 static bool
 has_small_ids(const struct column *c)
@@ -170,7 +193,8 @@ static bool
 has_ids(const struct table_file *f, const struct column *c)
 {
     bool says_id = c->has_name_title && title_has_word(c->title, ID_WORDS ",number,no");
-    if (c->digits_count < c->filled_count || c->title_unit.name.n > 0)
+    if (c->digits_count < c->filled_count || c->title_unit.name.n > 0 ||
+        (counts_rows(&f->table, c) && !history_knows_level(f->in, c->first)))
         return false;
     if (((c->has_name_title ||
           (word_find(NUMBERED_TITLES, c->title) && clashes_mostly(&f->table))) &&
@@ -273,7 +297,7 @@ static bool
 has_names(const struct table_file *f, const struct column *c, const struct column *values)
 {
     const struct table *t = &f->table;
-    if (never_has_names(c))
+    if (never_has_names(c) || counts_rows(t, c))
         return false;
     if (tells_rows_apart(t, c))
         return true;
@@ -538,7 +562,7 @@ may_have_names(const struct table_file *f, const struct column *c, size_t number
     bool                is_collected =
         t->single[COLUMN_TOPIC] != NO_COLUMN && str_eq(t->column->title, STR("name"));
     if (c->role != COLUMN_VALUES || c->is_chosen || history_has_all_names(f->in) ||
-        (title_is_unit(c->title) && !column_has_numbers(c)) ||
+        counts_rows(t, c) || (title_is_unit(c->title) && !column_has_numbers(c)) ||
         (table_has_messages(t) && title_is_of_message(c->title)) ||
         (is_collected && (!c->has_name_title || title_has_word(c->title, "host,friendly"))))
         return false;
@@ -565,7 +589,8 @@ table_judge_names(struct table_file *f)
         c->has_permanent_names =
             t->single[COLUMN_TOPIC] == NO_COLUMN && title_has_word(c->title, PERMANENT_WORDS);
         if (c->role == COLUMN_VALUES && number_count > 1 && !f->in->layout.name_columns &&
-            c->distinct_count <= NUMBERED_MAX && has_unexplained_integers(t, c))
+            ((c->has_name_title && counts_rows(t, c)) ||
+             (c->distinct_count <= NUMBERED_MAX && has_unexplained_integers(t, c))))
             history_note(f->in,
                          "column '%.*s': assumed to have values; if its numbers name different "
                          "things, use --name-column",

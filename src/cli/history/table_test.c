@@ -541,6 +541,100 @@ headers(void **state)
                 "!no column 'c'");
 }
 
+/* Returns `head` and rows at a fixed pace.  `row` is for strftime(), and a count follows it. */
+static const char *
+make_log(const char *head, const char *row, time_t from, int step_s, int count)
+{
+    static char table[TEXT_BYTES];
+    size_t      n = (size_t)snprintf(table, sizeof table, "%s", head);
+    for (int i = 1; i <= count; i++, from += step_s) {
+        n += strftime(table + n, sizeof table - n, row, gmtime(&from));
+        n += (size_t)snprintf(table + n, sizeof table - n, ",%d\n", i);
+    }
+    return table;
+}
+
+/* Broken if a contradiction leaves the order of the dates as it was guessed, or if a stray row or
+ * yearly readings change that order. */
+static void
+refuted_orders(void **state)
+{
+    const char *future =
+        "time,p\n25.06.28 1:00,1\n25.06.28 2:00,2\n25.06.28 3:00,3\n25.06.28 4:00,4\n";
+    const time_t may_1 = 1746057600;
+    (void)state;
+    expect("time,p\n25.05.20 23:00,1\n25.05.21 0:00,2\n", "t#p 21:00 1;t#p 22:00 2;");
+    expect("time,p\n25.05.20,1\n25.05.21,2\n", "!--time-format");
+    expect(make_log("time,p\n", "%y%m%d%H%M", may_1, 60, 5), "!--time-format such as");
+    expect(future, "!nothing was imported: 4 rows would lie in the future");
+    expect_one_series((struct table_layout){.time_format = "ymd"}, future);
+    expect("time,p\n01.01.26 23:00,1\n01.02.26 1:00,2\n", "!t#p 2026-01-02T00:00 2;");
+    expect("time,p\n01.01.20,1\n01.01.21,2\n", "t#p 2019-12-31T23:00 1;t#p 2020-12-31T23:00 2;");
+    expect("time,p\n31.12.20,1\n31.12.21,2\n", "t#p 2020-12-30T23:00 1;t#p 2021-12-30T23:00 2;");
+    expect(make_log("time,p\n05.13.2025,0\n", "%d.%m.%Y %RZ", may_1, 21600, 24),
+           "!t#p 2025-05-01T00:00 1;");
+    expect(make_log("time,p\n05/13/2025,0\n", "%d/%m/%Y %RZ", may_1, 86400, 55),
+           "!t#p 2025-05-01T00:00 1;");
+    expect(make_log("time,p\n01.05.52,0\n", "%d.%m.%y %RZ", may_1, 21600, 24),
+           "!t#p 2025-05-01T00:00 1;");
+}
+
+/* Broken if a clock in another zone shifts the readings, or if a local clock needs an option. */
+static void
+refuted_zones(void **state)
+{
+    const time_t spring = 1743292800; /* 30 March 2025 */
+    (void)state;
+    expect(make_log("time,p\n", "%F %R", spring, 900, 20), "!--tz +01:00");
+    const char *hours = make_log("time,p\n", "%F %R", spring, 3600, 5);
+    expect(hours, "!--tz +01:00");
+    expect_one_series((struct table_layout){.zone = "+01:00"}, hours);
+    expect_with((struct table_layout){.zone = "Europe/Berlin"}, hours, "?summer time skips");
+    expect(make_log("time,p\n2025-03-30 02:00,0\n", "%F %R", spring + 11700, 900, 8), "?T01:00 0;");
+    expect("time,p\n2025-03-30 02:00,\n2025-03-30 03:00,1\n", "t#p 2025-03-30T01:00 1;");
+    const char *ahead = make_log("time,p\n", "%F %R", NOW_MS / 1000, 3600, 9);
+    expect(ahead, "!--tz Asia/Tokyo");
+    expect_one_series((struct table_layout){.zone = "Asia/Tokyo"}, ahead);
+}
+
+/* Broken if units or methods become the names of fields, or if a remark does. */
+static void
+several_rows_of_titles(void **state)
+{
+    static const char *const heads[] = {
+        "TOA5,Garden,CR1000,1234\nTIMESTAMP,a,b\nTS,Deg C,mm\n,Avg,Tot",
+        "Date Time,a,b\n,Avg,Tot",
+        "When,a,b\n,Avg,Avg",
+        "When,a,b\n,Deg C,%",
+        "Date,a,b\nTime,°C,%",
+        "Station,Garden,North\nWhen,a,b",
+        "Station,Garden,North\n,a,b",
+        "Interval,hourly,\nWhen,a,b"};
+    const char *twins = ",a,b\ntime,Avg,Avg\n" AT_10 ",1,2\n", *wanted = "t#a 10:00 1;t#b 10:00 2;";
+    char        table[TEXT_BYTES];
+    (void)state;
+    for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {
+        snprintf(table, sizeof table, "%s\n" AT_10 ",1,2\n", heads[i]);
+        expect(table, wanted);
+    }
+    expect(twins, "!--header");
+    expect(",a,b\ntime,°C,%\n" AT_10 ",1,2\n", "!--header");
+    expect("Customer,Smith,Berlin\nWhen,W,V\n" AT_10 ",1,2\n", "t#W 10:00 1;t#V 10:00 2;");
+    expect_with((struct table_layout){.header = "time,a,b"}, twins, wanted);
+}
+
+/* Broken if each row becomes a sensor, or if many sensors that report once become one. */
+static void
+counts_of_rows(void **state)
+{
+    const struct table_layout plain = {0};
+    (void)state;
+    expect_one_series(plain, make_table("measurement_id,p", 60, 1, "3,1.5 7,2.5 8,1.5 12,3.5"));
+    expect_one_series(plain, make_table("Record ID,p", 60, 1, "r1,1.5 r2,2.5 r3,1.5 r4,3.5"));
+    expect_one_series(plain, make_log("time,p,sensor_id\n", "%F %R,1.5", 1747735200, 60, 20));
+    expect(make_log("time,p,sensor_id\n", "%F %R,1.5", 1747735200, 0, 20), "!t/20#p 08:00 1.5;");
+}
+
 /* Broken if a table of Home Assistant or InfluxDB needs an option. */
 static void
 other_programs(void **state)
@@ -639,6 +733,10 @@ main(void)
         cmocka_unit_test(several_columns_of_dates),
         cmocka_unit_test(doubts_are_warnings),
         cmocka_unit_test(identical_rows),
+        cmocka_unit_test(refuted_orders),
+        cmocka_unit_test(refuted_zones),
+        cmocka_unit_test(several_rows_of_titles),
+        cmocka_unit_test(counts_of_rows),
         cmocka_unit_test(other_programs),
         cmocka_unit_test(many_readings_are_sorted),
         cmocka_unit_test(the_last_repeat_wins_across_runs),

@@ -148,7 +148,13 @@ choose_offset_ms(struct table_file *f, int64_t day, int64_t local_ms, uint64_t s
         return t->offset_ms[0];
     bool fits_before = find_offset_ms(t, local_ms - t->offset_ms[0]) == t->offset_ms[0];
     bool fits_after  = find_offset_ms(t, local_ms - t->offset_ms[1]) == t->offset_ms[1];
-    t->skipped_time_count += !fits_before && !fits_after;
+    if (!fits_before && !fits_after) {
+        t->hour             = HOUR_SKIPPED;
+        t->winter_offset_ms = t->offset_ms[0];
+    } else if (!fits_before &&
+               find_offset_ms(t, local_ms - HOUR_MS - t->offset_ms[1]) < t->offset_ms[1]) {
+        t->hour = HOUR_AFTER_SKIPPED;
+    }
     return t
         ->offset_ms[fits_before && fits_after ? is_after_change(f, local_ms, series) : fits_after];
 }
@@ -162,8 +168,43 @@ table_find_instant(struct table_file *f, const struct cell_time *time, uint64_t 
         return false;
     if (time->zone.n > 0 && (!f->in->layout.zone || str_index(time->zone, '/') < time->zone.n))
         use_zone(f, time->zone);
+    t->hour = HOUR_ORDINARY;
     ms -= time->has_offset && t->offset_count > 0 ? time->offset_ms
                                                   : choose_offset_ms(f, day, ms, series);
     *ns = spool_time_ns(ms) + time->clock_ns % NS_PER_MS;
     return f->in->failure == ERR_OK;
+}
+
+/* A clock without summer time fills the skipped hour like the next one.  A stray row does not, nor
+ * does an interval that ends at 02:00. */
+void
+table_judge_instants(struct table_file *f)
+{
+    const struct table   *t  = &f->table;
+    struct history_input *in = f->in;
+    const bool  guesses_zone = !in->layout.zone && t->offset_count + t->zone_count < t->row_count;
+    const bool  has_many     = in->future_count > STRAY_ROWS && !table_has_few(t, in->future_count);
+    const char *advice       = NULL;
+    if (has_many && t->two_ways_count > 0)
+        advice = "the order of the dates with --time-format dmy, mdy or ymd";
+    else if (has_many && t->has_number_times && !in->layout.time_columns && !in->layout.time_format)
+        advice = "the --time-column, or a --time-format such as %y%m%d%H%M";
+    else if (guesses_zone && t->zone_name.n == 0 && in->next_day_count > STRAY_ROWS)
+        advice = "the zone of the times, such as --tz Asia/Tokyo";
+    if (advice)
+        history_refuse(in,
+                       "%llu rows would lie in the future: give %s. The command then leaves out "
+                       "the rows that are still in the future",
+                       (unsigned long long)in->future_count, advice);
+    in->future_count = in->next_day_count = 0;
+
+    const uint64_t skipped = t->hour_count[HOUR_SKIPPED], after = t->hour_count[HOUR_AFTER_SKIPPED];
+    const int      minutes = (int)(t->winter_offset_ms / 60000);
+    if (skipped > 0 && (t->clock_count > 0 || t->title_time.n > 0))
+        (guesses_zone && after > 0 && 2 * skipped > after ? history_refuse : history_warn)(
+            in,
+            "the file has %llu reading%s in the hour that summer time skips: name the zone of its "
+            "clock, such as --tz UTC, or --tz %c%02d:%02d for local time without summer time",
+            (unsigned long long)skipped, history_plural(skipped), minutes < 0 ? '-' : '+',
+            abs(minutes) / 60, abs(minutes) % 60);
 }

@@ -85,6 +85,26 @@ def test_a_part_follows_the_names_of_earlier_parts(broker: Broker) -> None:
     assert listed(broker) == [("t/a", "p"), ("t/b", "p"), ("t/c", "p"), ("u", "p")]
 
 
+@pytest.mark.ci
+def test_large_tables(broker: Broker) -> None:
+    # Broken if the numbers of many rows become sensors, or if a refusal does not name its limit.
+    for ids in range(0, 27000, 3), [*range(100)] * 3:
+        table = "id,time,p\n" + "".join(f"{n},{START + 60 * i},1.5\n" for i, n in enumerate(ids))
+        done = broker.cli("import", "--history", "--dry-run", "--topic", "t", stdin=table)
+        assert f"t#p: {len(ids)} readings" in done.stdout
+
+    def wide(count: int) -> str:
+        return "time" + "".join(f",p{i}" for i in range(count)) + f"\n{START}" + ",1" * count + "\n"
+
+    for table, limit in (
+        (wide(2000), "2000 columns"),
+        (wide(1100), "fields for each topic"),
+        ("remark\n" * 200 + wide(1), "200 rows"),
+        (wide(1) + "x" * (2**24 + 2) + "\n", "16 MiB"),
+    ):
+        assert limit in import_text(broker, table, "--dry-run", "--topic", "t", code=1)
+
+
 def undo(broker: Broker, said: str) -> None:
     assert broker.cli("delete", "--yes", "--id", said.split("--id ")[1].strip()).returncode == 0
 
