@@ -39,8 +39,11 @@ sim-whole: $(BUILD)/whole-simulator
 	    $(if $(WITH),--with $(WITH)) $(if $(WITHOUT),--without $(WITHOUT)) $(if $(ONLY),--only $(ONLY)) \
 	    $(if $(CLIENTS),--clients $(CLIENTS))
 
+# These are the two halves of `make test`.
+units: $(filter-out $(WHOLE_TESTS),$(TESTS))
 scenarios: $(WHOLE_TESTS)
-	tools/run-tests $^
+units scenarios:
+	tools/run-tests $(LENGTH:%=--%) $^
 
 mutants: mutants-whole
 mutants-whole:
@@ -49,7 +52,8 @@ mutants-whole:
 # tools/tidy checks that no real call is left in these archives.
 tidy: $(WHOLE_RENAMED)
 
-.PHONY: sim-whole scenarios mutants-whole
+.PHONY: sim-whole units scenarios mutants-whole
 #: make sim-whole SEEDS=100 whole brokers and their clients under random faults; SEED=, WITHOUT= and ONLY= as for sim; WITH= adds faults
 #: make scenarios           the scripted scenarios with whole brokers (make test has them too)
+#: make units               make test without these scenarios
 #: make mutants-whole       undoes one fix at a time; a scenario or a seed has to notice (part of make mutants)
