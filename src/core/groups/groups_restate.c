@@ -20,8 +20,7 @@ group_needs_restating(const struct group *g)
 {
     if (g->rank / 2 < g->generation) /* a definition with a higher rank is still to come */
         return false;
-    return group_is_stored_outranked(g) ||
-           (g->exists && memcmp(&g->options, &g->settings.defined, sizeof g->options) != 0);
+    return group_is_stored_outranked(g) || (g->exists && settings_differ_from_definition(g));
 }
 
 const struct group *

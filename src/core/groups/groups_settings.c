@@ -66,6 +66,15 @@ settings_apply(struct group *g)
             memcpy((char *)&g->options + options[i].offset, &at[i].value, sizeof at[i].value);
 }
 
+bool
+settings_differ_from_definition(const struct group *g)
+{
+    for (uint32_t i = 0; i < GROUP_RESTATED; i++)
+        if (value_of(&g->options, i) != value_of(&g->settings.defined, i))
+            return true;
+    return false;
+}
+
 void
 settings_on_record(struct groups *gs, const struct record *r)
 {

@@ -36,5 +36,7 @@ bool group_write_setting(const struct group *g, const struct group_definition *d
 void settings_on_record(struct groups *gs, const struct record *r);
 /* Sets the group's options from g->settings. */
 void settings_apply(struct group *g);
+/* Compares only the options that a definition carries, since restating it changes no others. */
+bool settings_differ_from_definition(const struct group *g);
 
 #endif

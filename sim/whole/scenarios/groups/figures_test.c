@@ -3,6 +3,7 @@
 #include "sim/whole/scenarios/kit.h"
 #include "sim/whole/web.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum { MINUTE_MS = 60000, SETTLE_MS = 6000 };
@@ -185,6 +186,35 @@ SCENARIO(a_group_gets_the_alarms_that_it_asks_for)
     expect_http(200, A, "DELETE /groups/g", "");
     expect_http(200, A, "POST /groups/g?topic=job/%23", "");
     expect_text(shown(A, "alarm_dead"), "");
+}
+
+/* Publishes a message at both brokers, and returns how many messages and records they have made. */
+static uint64_t
+count_written(void)
+{
+    uint64_t sum = 0;
+    for (uint32_t broker = A; broker <= B; broker++) {
+        const char *id = member_of(expect_http(201, broker, "POST /topics/other", "1"), "id");
+        sum += strtoull(strchr(id, '-') + 1, NULL, 10);
+    }
+    return sum;
+}
+
+/* Broken if an option or a warning makes the brokers write records without end. */
+SCENARIO(a_group_with_every_option_comes_to_rest)
+{
+    start_with_group(2, "30d",
+                     "&lease=5s&retry=2s&attempts=1&in_flight=9&per_worker=3&ordered_by=2"
+                     "&alarm_dead=1&alarm_after=5s");
+    expect_that(count_written() < 100);
+    add_jobs("job/x", 2);
+    settle_next(A, "fail?");
+    expect_http(200, B, "POST /groups/g?lease=6s&alarm_after=6s", "");
+    expect_http(200, B, "POST /groups/g/pause", "");
+    world_run_for(3 * MINUTE_MS);
+    uint64_t before = count_written();
+    world_run_for(3 * MINUTE_MS);
+    expect_that(count_written() == before + 2);
 }
 
 static uint32_t heartbeats;
