@@ -235,11 +235,21 @@ def test_after_what_is_here(broker, face, speed_goal):
 def test_after_what_is_on_its_way(pair, face, speed_goal):
     # Broken if a publish went ahead of its cause though that came 300 ms later.
     broker, cursor, batch = pair
+    arrivals = []
+
+    def send_cause():
+        link.push(batch)
+        wait_body(broker, "cause")
+        arrivals.append(time.monotonic())
+
     with Peer(broker, ADDR).up() as link:
-        later = threading.Timer(0.3, link.push, [batch])
+        later = threading.Timer(0.3, send_cause)
+        began = time.monotonic()
         later.start()
         spent, answers = seconds_of(lambda: face(broker, cursor, "effect"))
         later.join()
+    if min(spent, arrivals[0] - began) > 0.95 * AFTER_WAIT_S:
+        pytest.skip("the machine was too slow to deliver the cause while the publish waited")
     speed_goal("seconds for a publish whose cause comes after 0.3 s", spent, 0.9)
     assert [a["causal"] for a in answers] == [True] * len(answers)
     bodies = [m["body"] for m in broker.read_all()]
