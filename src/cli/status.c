@@ -125,6 +125,19 @@ put_mqtt(const struct view *all)
 }
 
 static void
+put_queries(const struct view *all)
+{
+    const struct json_value *value = view_get(all, "queries");
+    struct view              queries;
+    if (!value || !view_open(&queries, value->raw) ||
+        view_count(&queries, "waiting") + view_count(&queries, "refused") == 0)
+        return;
+    put("queries      %.*s running", view_get(&queries, "running"));
+    put(", %.*s waiting", view_get(&queries, "waiting"));
+    put(", %.*s refused for lack of memory\n", view_get(&queries, "refused"));
+}
+
+static void
 put_statistics(const struct view *all)
 {
     const struct json_value *value = view_get(all, "statistics");
@@ -274,6 +287,7 @@ put_head(const struct view *all)
     put(" (on disk here: %.*s)\n", view_get(all, "stamp"));
     put_mqtt(all);
     put_statistics(all);
+    put_queries(all);
     put_older(all, "records",
               "records      none are written until %.*s is upgraded: MQTT sessions stay at their "
               "broker\n");

@@ -12,6 +12,7 @@ static void
 create_state(struct server *s)
 {
     s->history = mem_new(sizeof *s->history);
+ s->history->queries = query_budget_open(s->memory.query_bytes);
 }
 
 static enum err
@@ -36,6 +37,7 @@ run_tick(struct server *s)
     bool has_room = (e->disk.has_room && !e->disk.is_scarce) || e->deleting.awaits_statistics;
     if (s->statistician)
         statistician_tick(s, has_room, e->disk.free_bytes);
+ query_budget_tick(s->history->queries);
 }
 
 static void
@@ -49,7 +51,8 @@ free_state(struct server *s)
 {
     statistician_close(s);
     renaming_fini(&s->history->renaming);
-    mem_free(s->history);
+    query_budget_close(s->history->queries);
+mem_free(s->history);
     s->history = NULL;
 }
 

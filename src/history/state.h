@@ -5,11 +5,13 @@
 #define HISTORY_STATE_H
 
 #include "history/server/databases.h"
+#include "history/server/query_budget.h"
 #include "history/server/renaming.h"
 
 struct history_state {
     struct renaming          renaming;
     struct created_databases created_databases;
+ struct query_budget *queries;
     int64_t                  point_time_ns; /* the last result of server_take_point_time_ns() */
 
     /* For history_find_fault(), whose calls count the seconds. */

@@ -11,6 +11,11 @@ void
 history_render_status(const struct server *s, struct buf *out)
 {
     const struct statistics_report r = server_statistics_report(s);
+const struct query_budget *queries = s->history->queries;
+buf_sayf(out, ",\"queries\":{\"running\":%u", queries->running_count);
+render_count(out, "waiting", queries->waiting_count);
+render_count(out, "refused", queries->refused_count);
+render(out, STR("}"));
     if (!r.state)
         return;
     buf_sayf(out, ",\"statistics\":{\"state\":\"%s\"", r.state);
@@ -36,11 +41,12 @@ void
 history_render_metrics(const struct server *s, struct buf *out)
 {
     const struct statistics_report sums = server_statistics_report(s);
-    if (!sums.state)
-        return;
-#define METRIC(name, type, value, help) metric_render(out, #name, #type, help, (uint64_t)(value));
+    const struct query_budget *queries = s->history->queries;
+#define ALWAYS(name, type, value, help) metric_render(out, #name, #type, help, (uint64_t)(value));
+#define METRIC(name, type, value, help) if (sums.state) ALWAYS(name, type, value, help)
 #include "history/metrics.def"
 #undef METRIC
+#undef ALWAYS
 }
 
 void

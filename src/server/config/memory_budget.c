@@ -10,6 +10,8 @@ enum {
     TAIL_BYTES_MAX  = 64 << 20,
     INPUT_BYTES_MAX = 128 << 20,
     LARGE_BYTES_MAX = 256 << 20,
+    QUERY_BYTES_MIN = 8 << 20,
+    QUERY_BYTES_MAX = 512 << 20,
     /* One client that reads the longest message must not look like an overload. */
     OUTPUT_BYTES_MIN = 2 * BODY_BYTES_MAX,
 };
@@ -33,5 +35,6 @@ memory_budget_divide(uint64_t total_bytes, uint64_t tail_option)
         .input_bytes  = clamp_bytes(share, SHARE_BYTES_MIN, INPUT_BYTES_MAX),
         .large_bytes  = clamp_bytes(2 * share, OUTPUT_BYTES_MIN, LARGE_BYTES_MAX),
         .unsent_bytes = clamp_bytes(share, OUTPUT_BYTES_MIN, UNSENT_BYTES_MAX),
+        .query_bytes  = clamp_bytes(4 * share, QUERY_BYTES_MIN, QUERY_BYTES_MAX),
     };
 }

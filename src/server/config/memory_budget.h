@@ -2,7 +2,7 @@
  *
  * Limits that suit a server would let slow clients exhaust a Raspberry Pi.  So each limit is a
  * share of the memory, and reaches its full size at 2 GiB or earlier.  With 512 MiB, all of them
- * together allow 224 MiB. */
+ * together allow 352 MiB. */
 #ifndef SERVER_CONFIG_MEMORY_BUDGET_H
 #define SERVER_CONFIG_MEMORY_BUDGET_H
 
@@ -15,6 +15,7 @@ struct memory_budget {
     size_t   input_bytes;  /* incomplete requests; see conn/input_budget.c */
     size_t   large_bytes;  /* large messages that clients are reading; see conn/conn_large.c */
     size_t   unsent_bytes; /* answers that clients have not read; above it, requests get 503 */
+    size_t   query_bytes;  /* all running queries for readings */
 };
 
 /* `tail_option` is the value of the option tail-bytes, which may be CONFIG_AUTO. */

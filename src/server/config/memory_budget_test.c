@@ -8,13 +8,13 @@ static void
 limits_follow_the_memory(void **state)
 {
     static const struct {
-        uint64_t total, tail, input, large, unsent;
+        uint64_t total, tail, input, large, unsent, query;
     } mib[] = {
-        {0, 1, 1, 32, 32},
-        {64, 4, 4, 32, 32},
-        {512, 32, 32, 64, 32},
-        {2048, 64, 128, 256, 128},
-        {UINT64_MAX >> 20, 64, 128, 256, 128},
+        {0, 1, 1, 32, 32, 8},
+        {64, 4, 4, 32, 32, 16},
+        {512, 32, 32, 64, 32, 128},
+        {2048, 64, 128, 256, 128, 512},
+        {UINT64_MAX >> 20, 64, 128, 256, 128, 512},
     };
     (void)state;
     for (size_t i = 0; i < sizeof mib / sizeof *mib; i++) {
@@ -23,6 +23,7 @@ limits_follow_the_memory(void **state)
         assert_int_equal(budget.input_bytes, mib[i].input << 20);
         assert_int_equal(budget.large_bytes, mib[i].large << 20);
         assert_int_equal(budget.unsent_bytes, mib[i].unsent << 20);
+        assert_int_equal(budget.query_bytes, mib[i].query << 20);
     }
 }
 

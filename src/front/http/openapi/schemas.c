@@ -134,6 +134,13 @@ static const struct api_field statistics[] = {
     {0},
 };
 
+static const struct api_field queries[] = {
+    {"running", "integer", ""},
+    {"waiting", "integer", "for memory"},
+    {"refused", "integer", "for lack of memory, since the start"},
+    {0},
+};
+
 static const struct api_field topic[] = {
     {"topic", "string", ""},
     {"messages", "integer", ""},
@@ -463,6 +470,7 @@ static const struct api_field cluster[] = {
     {"lack", "integer", "messages that peers have and this broker lacks"},
     {"retained", "integer", "how many topics have a retained message"},
     {"mqtt", "MqttCounts", ""},
+    {"queries?", "Queries", "requests to /query and /series"},
     {"statistics?", "Statistics", "if this broker keeps statistics"},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
     {"remote_connectors?", "Connector[]", "those that other brokers run, and this one lacks"},
@@ -673,6 +681,7 @@ const struct api_schema api_schemas[] = {
     {"PublishLine", publish_line},
     {"Receipt", receipt},
     {"Statistics", statistics},
+    {"Queries", queries},
     {"Topic", topic},
     {"TopicList", topic_list},
     {"Size", size},
