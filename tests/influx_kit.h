@@ -50,12 +50,16 @@ influx_kit_read(struct influx_query *q, const struct range *range)
 static inline void
 influx_kit_ask(struct influx_request request, struct buf *answer)
 {
-    const char *problem;
+    const char       *problem;
+    struct query_pool pool = {.bytes = 384 << 20};
+    struct query_room room = {.pool = &pool};
+    request.room           = request.room ? request.room : &room;
     request.now.ms         = 6000;
     struct influx_query *q = influx_query_new(&request);
     for (const struct range *range;; influx_kit_read(q, range)) {
-        while (!influx_query_work(q))
-            continue;
+        while (!influx_query_work(q) || influx_query_has_piece(q))
+            if (influx_query_has_piece(q))
+                CHECK(buf_add(answer, influx_query_take_piece(q)) == ERR_OK);
         if (!(range = influx_query_next_read(q)))
             break;
     }

@@ -200,6 +200,22 @@ def measure_odd_steps(results: Results, folder: Path, args: argparse.Namespace) 
         compare_series(results, "300 odd steps", [(http, broker.pid), reference], "meter", "value", "289s")
 
 
+def measure_newest(results: Results, folder: Path, args: argparse.Namespace) -> None:
+    """All hosts report at the same times, as they do with Telegraf."""
+    lines = (f"cpu,host=h{host} load={i} {START_MS + i * 60_000}000000\n" for i in range(40) for host in range(5000))
+    (folder / "lines").write_text("".join(lines))
+    paths = ["/query?db=telegraf&epoch=ms&q=" + urllib.parse.quote("SELECT * FROM cpu ORDER BY time DESC LIMIT 1")]
+    with open_influx(folder) as reference, open_broker(folder, READINGS) as broker:
+        with Http(broker.port, timeout=120) as http:
+            send_lines(http, folder)
+        finish_work(broker)
+        with Http(broker.port) as http:
+            times = time_in_turns([(http, broker.pid), reference], [paths, paths], b",39]]")
+    for kind, (ours, theirs) in times.items():
+        figure = f"{ours:.1f} ms, {theirs:.1f} ms"
+        results.add(f"the newest of 5,000 series, {kind}: Hearsay, InfluxDB", figure, "less", ours < theirs)
+
+
 def measure_traces(results: Results, folder: Path, args: argparse.Namespace) -> None:
     replay(folder, args.build, read_traces(args.traces))
     with open_influx(folder):

@@ -11,8 +11,8 @@
 static void
 create_state(struct server *s)
 {
-    s->history = mem_new(sizeof *s->history);
- s->history->queries = query_budget_open(s->memory.query_bytes);
+    s->history          = mem_new(sizeof *s->history);
+    s->history->queries = query_budget_open(s->memory.query_bytes);
 }
 
 static enum err
@@ -37,13 +37,14 @@ run_tick(struct server *s)
     bool has_room = (e->disk.has_room && !e->disk.is_scarce) || e->deleting.awaits_statistics;
     if (s->statistician)
         statistician_tick(s, has_room, e->disk.free_bytes);
- query_budget_tick(s->history->queries);
+    query_budget_tick(s->history->queries);
 }
 
 static void
 review_limits(struct server *s)
 {
     statistician_review_limits(s, s->reloads.shrinks_statistics);
+    query_budget_resize(s->history->queries, s->memory.query_bytes);
 }
 
 static void
@@ -52,7 +53,7 @@ free_state(struct server *s)
     statistician_close(s);
     renaming_fini(&s->history->renaming);
     query_budget_close(s->history->queries);
-mem_free(s->history);
+    mem_free(s->history);
     s->history = NULL;
 }
 

@@ -11,7 +11,7 @@
 struct history_state {
     struct renaming          renaming;
     struct created_databases created_databases;
- struct query_budget *queries;
+    struct query_budget     *queries;
     int64_t                  point_time_ns; /* the last result of server_take_point_time_ns() */
 
     /* For history_find_fault(), whose calls count the seconds. */

@@ -10,12 +10,12 @@ enum { LOSS_S = 3600 }; /* a lost reading is a fault for this long */
 void
 history_render_status(const struct server *s, struct buf *out)
 {
-    const struct statistics_report r = server_statistics_report(s);
-const struct query_budget *queries = s->history->queries;
-buf_sayf(out, ",\"queries\":{\"running\":%u", queries->running_count);
-render_count(out, "waiting", queries->waiting_count);
-render_count(out, "refused", queries->refused_count);
-render(out, STR("}"));
+    const struct statistics_report r       = server_statistics_report(s);
+    const struct query_budget     *queries = s->history->queries;
+    buf_sayf(out, ",\"queries\":{\"running\":%u", queries->running_count);
+    render_count(out, "waiting", queries->waiting_count);
+    render_count(out, "refused", queries->refused_count);
+    render(out, STR("}"));
     if (!r.state)
         return;
     buf_sayf(out, ",\"statistics\":{\"state\":\"%s\"", r.state);
@@ -40,10 +40,12 @@ render(out, STR("}"));
 void
 history_render_metrics(const struct server *s, struct buf *out)
 {
-    const struct statistics_report sums = server_statistics_report(s);
-    const struct query_budget *queries = s->history->queries;
+    const struct statistics_report sums    = server_statistics_report(s);
+    const struct query_budget     *queries = s->history->queries;
 #define ALWAYS(name, type, value, help) metric_render(out, #name, #type, help, (uint64_t)(value));
-#define METRIC(name, type, value, help) if (sums.state) ALWAYS(name, type, value, help)
+#define METRIC(name, type, value, help)                                                            \
+    if (sums.state)                                                                                \
+    ALWAYS(name, type, value, help)
 #include "history/metrics.def"
 #undef METRIC
 #undef ALWAYS

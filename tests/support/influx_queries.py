@@ -121,9 +121,8 @@ class Queries:
         topics, _ = self.random.choice(KINDS)
         source = self.pick("", ' FROM "mqtt_consumer"', f' FROM "autogen"."{self.pick(*topics)}"', " FROM /^home/", ' FROM "autogen"./SENSOR|mqtt/', ' FROM "none"')
         where, limit = self.pick("", f" WHERE {self.topic_condition(topics)}"), self.pick("", "", " LIMIT 100", " LIMIT 2", " LIMIT 2 OFFSET 1")
-        simple_where = where * ("!" not in where and "AND" not in where)
         key = self.pick('= "topic"', 'IN ("room", "topic")', "=~ /top/", '= "room"', '!= "room"')
-        return self.pick(f"SHOW MEASUREMENTS{self.pick('', ' WITH MEASUREMENT =~ /(?i)CLIM/', ' WITH MEASUREMENT = mqtt_consumer')}{simple_where}{limit}",
+        return self.pick(f"SHOW MEASUREMENTS{self.pick('', ' WITH MEASUREMENT =~ /(?i)CLIM/', ' WITH MEASUREMENT = mqtt_consumer')}{where}{limit}",
                          f"SHOW FIELD KEYS{source}", f"SHOW TAG KEYS{source}{where}", f"SHOW TAG VALUES{source} WITH KEY {key}{where}{limit}",
                          f"SHOW SERIES{source}{where}")
 

@@ -1,17 +1,21 @@
 /* http_influx.c - /query, /ping and /health of InfluxDB 1.x (docs/reference/INFLUXQL.md).
  *
  * A query runs as a chain of range reads.  The first one reads nothing: it only gets the query a
- * turn on the reader's thread, where it is parsed.  So a query that waits holds only its text. */
+ * turn on the reader's thread, where it is parsed.  So a query that waits holds only its text.
+ *
+ * A long answer leaves in pieces, and the query pauses while its client is behind. */
 #include "front/http/http_range.h"
 
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "front/access.h"
+#include "front/refusal.h"
 #include "history/server/databases.h"
 #include "front/http/http_form.h"
 #include "history/http/http_points.h"
 #include "history/influx/query.h"
 #include "history/influx/syntax.h"
+#include "history/server/query_budget.h"
 #include "history/server/statistics.h"
 #include "history/decode/influx_topic.h"
 #include "history/http/routes.h"
@@ -26,10 +30,20 @@
         }                                                                                          \
     }
 
+enum {
+    RETRY_MS_MAX  = 200,
+    HOLDUP_MS_MAX = 10000, /* for which a slow client may keep other queries waiting, in all */
+};
+
 struct http_query {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
+    struct query_ticket  ticket;
     struct influx_query *query;
+    bool                 is_for_written_series, has_sent_head;
+    uint32_t             retry_ms, holdup_ms;
 };
+
+#define QUERY_OF(t) LIST_OF(t, struct http_query, ticket)
 
 /* ---- created databases ---- */
 
@@ -94,40 +108,139 @@ do_work(struct range_visitor *v)
 }
 
 static void
-send_answer(struct conn *c, struct influx_query *query)
+free_query(struct http_query *q)
+{
+    influx_query_free(q->query);
+    query_ticket_leave(&q->ticket);
+    mem_free(q);
+}
+
+/* ---- the answer ---- */
+
+static void
+write_piece(struct conn *c, struct http_query *q, struct str piece)
+{
+    const struct http_conn *h = conn_state(c);
+    if (!q->has_sent_head)
+        http_write_stream_head(c, &h->as, HTTP_JSON);
+    q->has_sent_head = true;
+    if (h->as.version_minor > 0)
+        CHECK(http_chunk_write(conn_out(c), piece) == ERR_OK);
+    else
+        conn_write(c, piece);
+}
+
+static void
+send_answer(struct conn *c, struct http_query *q)
 {
     const struct http_header headers[] = HEADERS;
     const char              *problem;
-    struct buf              *answer = influx_query_answer(query, &problem);
-    note_created_databases(c, query);
-    if (answer)
+    struct buf              *answer = influx_query_answer(q->query, &problem);
+    note_created_databases(c, q->query);
+    if (q->has_sent_head) {
+        write_piece(c, q, buf_str(answer));
+        http_stream_end(c, conn_state(c));
+    } else if (answer) {
         http_range_reply(c,
                          &(struct http_said){
                              .status = 200, .type = HTTP_JSON, .extra = headers, .extra_count = 2},
                          answer);
-    else
+    } else {
         http_reply_problem(c, conn_state(c), 400, "bad_query", problem);
+    }
+    free_query(q);
+}
+
+/* The missing last chunk tells the client that its answer is incomplete. */
+static void
+break_off_answer(struct conn *c)
+{
+    conn_report_closing(
+        c, "unreadable",
+        "the rest of a long answer cannot be read at present; the client has to repeat its query");
+    conn_finish(c);
+}
+
+/* NULL reads nothing, and only gets the query a turn to work. */
+static void
+start_read(struct conn *c, struct http_query *q, const struct range *range)
+{
+    const struct str   all  = STR("#");
+    const struct range turn = {.filter = &all, .filter_count = 1, .is_early = true};
+    struct http_conn  *h    = conn_state(c);
+    q->visitor.visit        = range ? visit_message : NULL;
+    if (q->has_sent_head)
+        h->is_reading_range = server_read_range(c, range ? range : &turn, &q->visitor) == ERR_OK;
+    else if (range || q->is_for_written_series)
+        http_range_continue(c, range ? range : &turn, &q->visitor);
+    else
+        http_range_start(c, &turn, &q->visitor);
+    if (h->is_reading_range)
+        return;
+    if (q->has_sent_head)
+        break_off_answer(c);
+    free_query(q);
+}
+
+/* The call has the query as its state while a piece waits for the client. */
+static void
+send_piece(struct conn *c, struct http_conn *h)
+{
+    struct http_query *q = h->call_state;
+    q->holdup_ms += q->ticket.budget->waiting_count > 0 ? q->retry_ms : 0;
+    if (h->as.head) {
+        http_reply_stream_head(c, h, HTTP_JSON);
+    } else if (conn_has_room(c)) {
+        h->call_state = NULL;
+        q->retry_ms   = 0;
+        write_piece(c, q, influx_query_take_piece(q->query));
+        start_read(c, q, NULL);
+    } else if (q->holdup_ms < HOLDUP_MS_MAX) {
+        q->retry_ms = q->retry_ms < RETRY_MS_MAX / 2 ? 2 * q->retry_ms + 1 : RETRY_MS_MAX;
+        http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), q->retry_ms));
+    } else {
+        q->ticket.budget->refused_count++;
+        conn_report_closing(c, "too_slow",
+                            "it reads a long answer too slowly, and other queries wait for its "
+                            "memory; check the client and its network");
+        conn_close(c);
+    }
 }
 
 static void
-free_query(struct http_query *q)
+free_paused_query(struct http_conn *h)
 {
-    influx_query_free(q->query);
-    mem_free(q);
+    if (h->call_state)
+        free_query(h->call_state);
 }
+
+/* InfluxDB, too, gives up a query whose client has ended its side. */
+static const struct solo_call query_call = {.deadline        = send_piece,
+                                            .ousted          = http_call_abort,
+                                            .close           = free_paused_query,
+                                            .ends_with_input = true};
 
 static void
 on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
-    struct http_query  *q       = (struct http_query *)v;
-    bool                is_read = http_range_end(c, result);
-    const struct range *next    = is_read ? influx_query_next_read(q->query) : NULL;
-    v->visit                    = visit_message;
-    if (next && http_range_continue(c, next, v))
-        return;
-    if (is_read && !next)
-        send_answer(c, q->query);
-    free_query(q);
+    struct http_query *q = (struct http_query *)v;
+    if (c && q->has_sent_head && result->err != ERR_OK) {
+        break_off_answer(c);
+        free_query(q);
+    } else if (!http_range_end(c, result)) {
+        free_query(q);
+    } else if (!q->has_sent_head && query_ticket_can_retry(&q->ticket)) {
+        q->query = influx_query_renew(q->query);
+        query_ticket_enter(&q->ticket, c);
+    } else if (influx_query_has_piece(q->query)) {
+        struct http_conn *h = conn_state(c);
+        h->call_state       = q;
+        send_piece(c, h);
+    } else if (influx_query_next_read(q->query)) {
+        start_read(c, q, influx_query_next_read(q->query));
+    } else {
+        send_answer(c, q);
+    }
 }
 
 /* ---- the request ---- */
@@ -178,25 +291,35 @@ is_for_written_series(const struct conn *c, struct str text)
             str_eq_nocase(str_cut(str_trim(text), 0, strlen("CREATE")), STR("CREATE")));
 }
 
-/* InfluxDB, too, gives up a query whose client has ended its side. */
-static const struct solo_call query_call = {.ends_with_input = true};
+static void
+start_query(struct query_ticket *t, struct conn *c)
+{
+    ((struct http_conn *)conn_state(c))->call = &query_call;
+    if (conn_has_ended(c))
+        conn_finish(c);
+    start_read(c, QUERY_OF(t), NULL);
+}
+
+static void
+drop_query(struct query_ticket *t)
+{
+    free_query(QUERY_OF(t));
+}
 
 static void
 begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
 {
-    const struct str   all = STR("#");
-    struct http_query *q   = mem_new(sizeof *q);
-    request->now           = server_wall(conn_server(c));
-    request->rules         = server_reading_rules(conn_server(c));
-    request->keeps_texts   = server_keeps_texts(conn_server(c));
-    request->databases     = list_created_databases(c, &h->text);
-    *q      = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
-    h->call = &query_call;
-    bool has_begun =
-        (is_for_written_series(c, request->text) ? http_range_continue : http_range_start)(
-            c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true}, &q->visitor);
-    if (!has_begun)
-        free_query(q);
+    struct http_query *q = mem_new(sizeof *q);
+    request->now         = server_wall(conn_server(c));
+    request->rules       = server_reading_rules(conn_server(c));
+    request->keeps_texts = server_keeps_texts(conn_server(c));
+    request->databases   = list_created_databases(c, &h->text);
+    request->room        = &q->ticket.room;
+    *q                   = (struct http_query){{NULL, do_work, on_read, wants_topic},
+                                               {.start = start_query, .drop = drop_query},
+                                               influx_query_new(request),
+                                               .is_for_written_series = is_for_written_series(c, request->text)};
+    query_ticket_enter(&q->ticket, c);
 }
 
 enum err

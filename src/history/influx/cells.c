@@ -85,11 +85,22 @@ cells_sort(struct influx_cells *cells)
 }
 
 void
+cells_drop_unsettled(struct influx_run *r, struct influx_cells *cells)
+{
+    r->query->shared->cell_count -= cells->count - cells->settled_count;
+    cells->count = cells->settled_count;
+    forget_places(cells);
+    if (cells->count == 0 && cells->settled.count == 0)
+        cells_clear(r, cells);
+}
+
+void
 cells_clear(struct influx_run *r, struct influx_cells *cells)
 {
     r->query->shared->cell_count -= cells->count;
     forget_places(cells);
     mem_free(cells->at);
+    stream_clear(&cells->settled);
     *cells = (struct influx_cells){0};
 }
 

@@ -167,6 +167,13 @@ plan_comparison(struct influx_run *r, struct influx_node *n)
     }
     if (is_topic(n->left) && n->right->kind == NODE_NAME)
         influx_fail(r, "invalid condition: a text needs single quotes, as in topic = 'home/hall'");
+    if (r->statement->kind != STATEMENT_SELECT && n->op >= OP_LESS)
+        influx_fail(r, "invalid tag comparison operator: SHOW compares tags, with =, !=, =~ or !~");
+    else if (r->statement->kind != STATEMENT_SELECT && n->left->kind == NODE_NAME &&
+             n->right->kind == NODE_NUMBER)
+        influx_fail(r, "SHOW compares tags, and their values need single quotes");
+    if (r->statement->kind == STATEMENT_MEASUREMENTS)
+        n->index = r->condition_node_count++;
     condition_compile(r, n->right);
     n->has_fields = !condition_is_about_text(n) || !is_topic(n->left);
     r->compares_texts |= condition_is_about_text(n) && n->has_fields;
@@ -226,6 +233,10 @@ condition_plan(struct influx_run *r)
             sources_use_tag(r, key->text);
     r->own_ns    = (struct span){-INT64_MAX, INT64_MAX};
     r->condition = s->condition ? plan_condition(r, s->condition, &r->own_ns) : NULL;
+    if (s->kind == STATEMENT_MEASUREMENTS) {
+        r->measurement_condition = r->condition;
+        r->condition             = NULL;
+    }
     return !influx_has_failed(r);
 }
 
@@ -265,6 +276,7 @@ resolve_text_comparison(struct influx_run *r, struct influx_node *name, struct i
                     (text->text.p[0] > '9' || name->type == NAME_FIELD) &&
                     reading_parse(text->text, &text->number);
     bool is_field = r->filter[INPUT_MQTT].p ? text->is_word || (kinds & KIND_TEXT) : kinds != 0;
+    is_field &= r->statement->kind == STATEMENT_SELECT;
     /* Within one written measurement, a field hides a tag of the same name. */
     bool prefers_field = r->measurements.count == 1 && !r->filter[INPUT_MQTT].p;
     if (name->type == NAME_ANY)
@@ -388,6 +400,16 @@ compare(struct influx_run *r, const struct influx_node *n, const struct influx_s
                                              : n->op == OP_GREATER || n->op == OP_AT_LEAST);
 }
 
+/* As in InfluxDB, SHOW reads no values, so a field of the measurement meets each condition. */
+static bool
+is_about_listed_field(const struct influx_run *r, const struct influx_node *n,
+                      const struct influx_series *s)
+{
+    return r->statement->kind != STATEMENT_SELECT && s->input == INPUT_WRITTEN &&
+           condition_is_about_text(n) && names_find(&r->fields, s->measurement, n->left->text) &&
+           sources_find_tag(s, n->left->text).n == 0;
+}
+
 /* Without values, each comparison of fields counts as true. */
 static bool
 evaluate(struct influx_run *r, const struct influx_node *n, const struct influx_scope *scope)
@@ -400,7 +422,8 @@ evaluate(struct influx_run *r, const struct influx_node *n, const struct influx_
         return evaluate(r, n->left, scope) || evaluate(r, n->right, scope);
     if (!scope->field) /* only the choice of series is charged, and not each sample */
         r->query->steps -= n->height;
-    return (n->has_fields && !scope->field) || compare(r, n, scope);
+    return (n->has_fields && !scope->field) || is_about_listed_field(r, n, scope->series) ||
+           compare(r, n, scope);
 }
 
 bool
@@ -427,6 +450,43 @@ condition_contradicts(struct influx_run *r, const struct influx_node *n,
     return value.n > 0 &&
            !(n->right->kind == NODE_PATTERN ? condition_node_matches(r, n->right, value)
                                             : str_eq(n->right->text, value));
+}
+
+enum { FOUND_KEY = 1, FOUND_VALUE = 2 };
+
+void
+condition_note_series(struct influx_run *r, const struct influx_node *n,
+                      const struct influx_series *s, uint8_t *findings)
+{
+    if (n->kind != NODE_OPERATION || !influx_charge(r, 1))
+        return;
+    if (n->op <= OP_AND) {
+        condition_note_series(r, n->left, s, findings);
+        condition_note_series(r, n->right, s, findings);
+    } else if (n->left->kind == NODE_NAME || n->left->kind == NODE_STRING) {
+        const struct influx_value tag =
+            condition_compute(n->left, &(struct influx_scope){.series = s});
+        if (tag.type != TYPE_TEXT)
+            return;
+        bool matches = n->right->kind == NODE_PATTERN
+                           ? condition_node_matches(r, n->right, value_text(tag))
+                           : str_eq(n->right->text, value_text(tag));
+        findings[n->index] |= matches ? FOUND_KEY | FOUND_VALUE : FOUND_KEY;
+    }
+}
+
+/* As in InfluxDB, the measurement needs the tag, and for != and !~ none of its values may match. */
+bool
+condition_allows_measurement(const struct influx_node *n, const uint8_t *findings)
+{
+    if (n->kind == NODE_NUMBER)
+        return n->number != 0;
+    if (n->op > OP_AND)
+        return findings[n->index] ==
+               (n->op == OP_EQUAL || n->op == OP_MATCHES ? FOUND_KEY | FOUND_VALUE : FOUND_KEY);
+    bool is_left_true = condition_allows_measurement(n->left, findings);
+    return is_left_true == (n->op == OP_OR) ? is_left_true
+                                            : condition_allows_measurement(n->right, findings);
 }
 
 /* Skips the parts that have to hold for the series as a whole. */

@@ -134,13 +134,13 @@ find_single_kinds(const struct influx_run *r)
 static void
 ask_for_readings(struct influx_run *r, struct series_set *set)
 {
-    const struct span ns =
-        span_common(find_read_ns(r),
-                    (struct span){influx_ns_of(r->window.from), influx_ns_of(r->window.until) - 1});
+    const struct span ms = span_common(r->window, r->portion.times);
+    const struct span ns = span_common(
+        find_read_ns(r), (struct span){influx_ns_of(ms.from), influx_ns_of(ms.until) - 1});
     bool is_only_last = plan_has_only(r, FUNCTION_LAST);
     bool needs_one_end =
         is_only_last || plan_has_only(r, FUNCTION_FIRST) || kept_rows_needed(r) > 0;
-    memcpy(set->field, r->field, sizeof set->field);
+    memcpy(set->field, r->field, r->field_count * sizeof *r->field);
     set->has_flat_names = true;
     set->field_count    = r->field_count;
     set->range = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
@@ -148,9 +148,9 @@ ask_for_readings(struct influx_run *r, struct series_set *set)
     set->until_lead_ns = (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
     set->need          = find_need(r);
     set->single_kinds  = find_single_kinds(r);
-    set->points_max    = INFLUX_POINTS_MAX;
+    set->points_max    = INFLUX_KEPT_MAX;
     set->shows_ns      = r->query->request.epoch_ns < MS_NS;
-    set->is_backward   = is_only_last || (kept_rows_needed(r) > 0 && r->statement->is_descending);
+    set->is_backward   = is_only_last || portions_go_backward(r);
     set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? fold_has_enough : NULL;
 }
 
@@ -196,11 +196,11 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
 static void
 end_read(struct influx_run *r)
 {
-    if (r->set->outcome != SERIES_OK && !r->is_disordered)
+    if (r->set->outcome != SERIES_OK && !r->is_disordered && r->portion.state != PORTION_TOO_LARGE)
         influx_fail(r,
                     "max-select-point limit exceeded: more than %d points; shorten the range, "
                     "choose fewer series, or use a longer GROUP BY time()",
-                    INFLUX_POINTS_MAX);
+                    INFLUX_KEPT_MAX);
     if (r->set->need == NEEDS_NAMES) { /* the next stage judges topics in another way */
         map_fini(&r->verdicts);
         map_init(&r->verdicts);
@@ -237,6 +237,7 @@ continue_plan(struct influx_run *r)
             return;
         }
     sources_collect_names(r);
+    plan_begin(r);
     condition_resolve(r);
     sources_narrow(r);
     r->stage = r->statement->kind == STATEMENT_SELECT ? STAGE_START : STAGE_WRITE;
@@ -256,6 +257,7 @@ start_reading(struct influx_run *r)
     r->times_ns = r->parent ? span_common(r->own_ns, find_read_ns(r->parent)) : r->own_ns;
     if (r->grid.step_ms > 0 && r->times_ns.until == INT64_MAX)
         r->times_ns.until = influx_ns_of(r->query->request.now.ms + 1) - 1;
+    portions_begin(r);
     r->window     = SPAN_ALL;
     r->read_count = r->reach = 0;
     r->stage                 = r->field_count > 0 ? STAGE_READ : STAGE_WRITE;
@@ -299,10 +301,12 @@ continue_reading(struct influx_run *r)
         for (struct influx_call *c = r->call; c < r->call + r->call_count; c++)
             c->uses_rows |= c->aggregate->function->id == FUNCTION_INTEGRAL;
         fold_clear(r);
+        portions_begin(r);
         r->is_disordered = false;
         r->read_count    = 0;
     }
-    while (r->read_count < (INPUT_SUBQUERY + r->child_count) * (INFLUX_REACH_MAX + 1)) {
+    while (r->portion.state != PORTION_TOO_LARGE &&
+           r->read_count < (INPUT_SUBQUERY + r->child_count) * (INFLUX_REACH_MAX + 1)) {
         uint32_t input = r->read_count / (INFLUX_REACH_MAX + 1);
         r->reach       = r->read_count++ % (INFLUX_REACH_MAX + 1);
         if (!r->has_reach[r->reach])
@@ -313,7 +317,8 @@ continue_reading(struct influx_run *r)
         influx_charge(r, STEPS_A_READ);
         return false;
     }
-    r->stage = STAGE_WRITE;
+    if (!portions_read_again(r))
+        r->stage = STAGE_WRITE;
     return false;
 }
 
@@ -326,7 +331,7 @@ fetch_advance(struct influx_run *r)
     case STAGE_BEGIN:
         return begin_statement(r);
     case STAGE_WRITTEN_NAMES:
-        if (sources_need_full_list(r)) {
+        if (sources_need_full_list(r) || sources_widen_list(r)) {
             r->extent = EXTENT_ALL;
             return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
         }

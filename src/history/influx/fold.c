@@ -47,13 +47,20 @@ find_groups(struct influx_run *r, struct influx_series *s)
         s->group[i] = find_group(r, s, measurements[i]);
 }
 
+static size_t
+count_cells_bytes(const struct influx_run *r)
+{
+    return (r->call_count + 1) * sizeof(struct influx_cells);
+}
+
 static struct influx_group *
 use_group(struct influx_run *r, struct influx_group *g)
 {
     if (g->cells)
         return g;
     uint32_t count_max = (uint32_t)time_min(INFLUX_GROUPS_MAX, INFLUX_SERIES_MAX / r->field_count);
-    g->cells           = mem_new((r->call_count + 1) * sizeof *g->cells);
+    g->cells           = mem_new(count_cells_bytes(r));
+    r->query->shared->array_bytes += count_cells_bytes(r);
     if (++r->used_group_count > count_max)
         influx_fail(r,
                     "max-select-series limit exceeded: more than %u topics or series have values; "
@@ -90,21 +97,36 @@ clear_reach(struct influx_run *r, struct influx_group *g, uint32_t reach)
 {
     for (uint32_t i = 0; g->cells && i < r->call_count; i++)
         if (r->call[i].reach == reach)
-            cells_clear(r, &g->cells[i]);
+            cells_drop_unsettled(r, &g->cells[i]);
     kept_rows_clear(r, &g->rows[reach]);
 }
 
 void
-fold_clear(struct influx_run *r)
+fold_drop_portion(struct influx_run *r)
 {
     for (uint32_t i = 0; i < r->groups.count; i++) {
         struct influx_group *g = r->groups.at[i]->data;
         for (uint32_t reach = 0; g->cells && reach <= INFLUX_REACH_MAX; reach++)
             clear_reach(r, g, reach);
+    }
+    names_clear(r, &r->row_texts);
+}
+
+void
+fold_clear(struct influx_run *r)
+{
+    fold_drop_portion(r);
+    for (uint32_t i = 0; i < r->groups.count; i++) {
+        struct influx_group *g = r->groups.at[i]->data;
+        for (uint32_t k = 0; g->cells && k < r->call_count; k++)
+            cells_clear(r, &g->cells[k]);
         mem_free(g->cells);
-        g->cells = NULL;
+        *g = (struct influx_group){g->series, .input = g->input};
     }
     kept_rows_clear(r, &r->logged);
+    arena_fini(&r->selected_rows);
+    r->query->shared->array_bytes -= count_cells_bytes(r) * r->used_group_count;
+    r->settled_bytes    = 0;
     r->used_group_count = 0;
 }
 
@@ -125,7 +147,8 @@ keep_row(struct influx_run *r, struct influx_group *g, const struct influx_row *
          const struct influx_value *values)
 {
     kept_rows_trim(r, &g->rows[r->reach]);
-    kept_rows_append(r, &use_group(r, g)->rows[r->reach], head, values);
+    if (portions_admit_row(r, use_group(r, g), head->ns, values))
+        kept_rows_append(r, &g->rows[r->reach], head, values);
 }
 
 static void
@@ -173,6 +196,7 @@ fold_settle(struct influx_run *r)
         const struct influx_row *row = kept_rows_at(r, &r->logged, i);
         fold_add(r, row->series, row->ns, row->value);
     }
+    r->row_bytes -= r->logged.n;
     buf_reset(&r->logged);
     kept_rows_clear(r, &r->logged);
     r->recent = NULL;
@@ -184,11 +208,7 @@ fold_settle(struct influx_run *r)
 static void
 report_to_set(struct influx_run *r)
 {
-    const struct influx_shared *all = r->query->shared;
-    r->set->caller_bytes =
-        r->query->out.cap + all->names_bytes + all->cell_count * sizeof(struct influx_cell) +
-        all->kept_count * (sizeof(struct influx_row) + sizeof(struct influx_value));
-    if (influx_has_failed(r) || r->is_disordered)
+    if (!influx_hold_memory(r) || r->is_disordered || r->portion.state == PORTION_TOO_LARGE)
         r->set->outcome = SERIES_TOO_MANY_POINTS;
 }
 
@@ -328,6 +348,8 @@ static bool
 has_enough_in_group(struct influx_run *r, struct influx_group *g)
 {
     size_t needed = r->has_aggregates ? 1 : kept_rows_needed(r);
+    if (g->is_skipped || r->portion.state == PORTION_CENSUS)
+        return g->is_skipped || g->census_count >= needed;
     if (keeps_rows(r))
         return kept_rows_count(r, g->rows) >= needed * r->field_count ||
                (kept_rows_count(r, g->rows) >= needed && kept_rows_sort(r, g->rows) >= needed);

@@ -21,28 +21,51 @@ kept_rows_at(const struct influx_run *r, const struct buf *rows, size_t index)
     return (void *)(rows->p + index * row_bytes(r));
 }
 
+size_t
+kept_rows_bytes_of(const struct influx_run *r, const struct influx_value *values)
+{
+    size_t bytes = row_bytes(r);
+    for (uint32_t i = 0; i < r->field_count; i++)
+        if (values[i].type == TYPE_TEXT)
+            bytes += 2 * sizeof(struct influx_name) + values[i].text_bytes;
+    return bytes;
+}
+
+const struct influx_row *
+kept_rows_select(struct influx_run *r, const struct influx_row *row)
+{
+    struct influx_row *copy = memcpy(arena_take(&r->selected_rows, row_bytes(r)), row, sizeof *row);
+    for (uint32_t i = 0; i < r->field_count; i++)
+        copy->value[i] = names_keep_value(r, row->value[i]);
+    r->settled_bytes += row_bytes(r);
+    return copy;
+}
+
 void
 kept_rows_append(struct influx_run *r, struct buf *rows, const struct influx_row *head,
                  const struct influx_value *values)
 {
-    size_t count_max = r->has_aggregates || r->parent ? INFLUX_RANKED_MAX : INFLUX_POINTS_MAX;
     CHECK(buf_add(rows, (struct str){(const uint8_t *)head, sizeof *head}) == ERR_OK);
     for (uint32_t i = 0; i < r->field_count; i++) {
-        const struct influx_value kept = names_keep_value(r, values[i]);
+        struct influx_value kept = values[i];
+        if (kept.type == TYPE_TEXT)
+            kept = value_of_text(names_add(r, &r->row_texts, STR(""), value_text(kept))->text);
         CHECK(buf_add(rows, (struct str){(const uint8_t *)&kept, sizeof kept}) == ERR_OK);
     }
+    r->row_bytes += row_bytes(r);
     r->query->shared->kept_count += r->field_count;
-    if (r->query->shared->kept_count > count_max)
+    if (r->query->shared->kept_count > INFLUX_KEPT_MAX)
         influx_fail(r,
-                    "max-select-point limit exceeded: more than %zu points; shorten the range, "
-                    "choose fewer series, or use mean() with GROUP BY time()",
-                    count_max);
+                    "max-select-point limit exceeded: more than %d points; shorten the range, "
+                    "choose fewer series, or use a shorter GROUP BY time()",
+                    INFLUX_KEPT_MAX);
 }
 
 static void
 shorten_list(struct influx_run *r, struct buf *rows, size_t count)
 {
     r->query->shared->kept_count -= (kept_rows_count(r, rows) - count) * r->field_count;
+    r->row_bytes -= rows->n - count * row_bytes(r);
     rows->n = count * row_bytes(r);
 }
 
@@ -50,7 +73,7 @@ static int
 compare_rows(const void *a, const void *b)
 {
     const struct influx_row *x = a, *y = b;
-    if (x->ns != y->ns)
+    if (x->ns != y->ns && (x->series == y->series || !x->series->is_sorted_by_name))
         return x->ns < y->ns ? -1 : 1;
     int order = str_compare(x->series->name, y->series->name);
     return order != 0 ? order : (x->serial > y->serial) - (x->serial < y->serial);

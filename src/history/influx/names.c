@@ -6,13 +6,16 @@
 
 #include <stdlib.h>
 
+enum { OVERHEAD_BYTES = 48 }; /* of an allocation, in the heap and in its table */
+
 static void *
 allocate(struct influx_run *r, size_t bytes)
 {
-    r->query->shared->names_bytes += bytes;
+    r->query->shared->names_bytes += bytes + OVERHEAD_BYTES;
     if (r->query->shared->names_bytes > INFLUX_NAMES_BYTES_MAX)
         influx_fail(r, "the names and texts of the statement take more than 128 MiB: choose fewer "
                        "series, or shorten the range");
+    influx_hold_memory(r);
     return mem_new(bytes);
 }
 
@@ -52,6 +55,7 @@ names_add(struct influx_run *r, struct influx_names *names, struct str owner, st
     name->owner               = owner.n > 0 ? str_copy(&room, owner) : STR("");
     name->text                = text.n > 0 ? str_copy(&room, text) : STR("");
     names->at[names->count++] = name;
+    names->bytes += sizeof *name + owner.n + text.n + OVERHEAD_BYTES;
     map_add(&names->by_name, hash_name(owner, text), name);
     return name;
 }
@@ -73,7 +77,7 @@ names_sort(struct influx_names *names)
 }
 
 void
-names_fini(struct influx_names *names)
+names_clear(struct influx_run *r, struct influx_names *names)
 {
     for (uint32_t i = 0; i < names->count; i++) {
         mem_free(names->at[i]->data);
@@ -81,6 +85,8 @@ names_fini(struct influx_names *names)
     }
     mem_free((void *)names->at);
     map_fini(&names->by_name);
+    r->query->shared->names_bytes -= names->bytes;
+    *names = (struct influx_names){0};
 }
 
 void *

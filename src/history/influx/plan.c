@@ -4,7 +4,7 @@
  * arithmetic.  An error has InfluxDB's text if InfluxDB has one. */
 #include "history/influx/run.h"
 
-enum { STEPS_A_SORTED_NAME = 20 };
+enum { STEPS_A_SORTED_NAME = 20, CAPACITY_MIN = 512, COLUMNS_A_NAME = 4 };
 
 static const struct influx_function functions[] = {
     {"mean", FUNCTION_MEAN, GIVES_FLOAT, NULL},
@@ -56,6 +56,35 @@ static const struct influx_function count_distinct = {"count", FUNCTION_COUNT_DI
 
 /* ---- names and types ---- */
 
+static void *
+allocate_array(struct influx_run *r, size_t item_bytes)
+{
+    r->query->shared->array_bytes += r->capacity * item_bytes;
+    return arena_take(&r->arrays, r->capacity * item_bytes);
+}
+
+void
+plan_begin(struct influx_run *r)
+{
+    int64_t name_count = (int64_t)r->fields.count + r->keys.count;
+    r->capacity =
+        (uint32_t)time_min(INFLUX_COLUMNS_MAX, CAPACITY_MIN + COLUMNS_A_NAME * name_count);
+    r->field       = allocate_array(r, sizeof *r->field);
+    r->field_type  = allocate_array(r, sizeof *r->field_type);
+    r->is_selected = allocate_array(r, sizeof *r->is_selected);
+    r->column      = allocate_array(r, sizeof *r->column);
+    r->call        = allocate_array(r, sizeof *r->call);
+    r->stream      = allocate_array(r, sizeof *r->stream);
+    r->value       = allocate_array(r, sizeof *r->value);
+    r->output      = allocate_array(r, sizeof *r->output);
+}
+
+static bool
+has_only_subqueries(const struct influx_run *r)
+{
+    return r->child_count > 0 && r->measurements.count == 0 && !r->filter[INPUT_MQTT].p;
+}
+
 static uint32_t
 find_field(const struct influx_run *r, struct str name)
 {
@@ -75,14 +104,17 @@ plan_name(struct influx_run *r, struct influx_node *name)
         name->type = (kinds == 0 || is_mqtt) && names_find(&r->keys, STR(""), name->text)
                          ? NAME_TAG
                          : NAME_FIELD;
+    if ((kinds & KIND_TAG) && has_only_subqueries(r))
+        name->type = NAME_FIELD;
     if (name->type == NAME_TAG) {
         sources_use_tag(r, name->text);
     } else if (find_field(r, name->text) != SERIES_NO_FIELD) {
         name->index = find_field(r, name->text);
-    } else if (r->field_count == SERIES_SET_FIELDS_MAX) {
+    } else if (r->field_count == r->capacity || r->field_count == SERIES_SET_FIELDS_MAX) {
         influx_fail(
             r,
-            "a statement may have 256 fields: name the ones that you need, or choose fewer topics");
+            "a statement may have %u fields: name the ones that you need, or choose fewer topics",
+            r->capacity);
     } else {
         name->index                = r->field_count++;
         r->field[name->index]      = name->text;
@@ -317,13 +349,17 @@ plan_expression(struct influx_run *r, struct influx_node *n, struct parts *parts
     if (n->kind == NODE_CALL && !plan_function(r, n))
         return;
     if (n->kind == NODE_NAME) {
+        /* As in InfluxDB, a tag of a subquery gives rows even without a field beside it. */
+        if (has_only_subqueries(r) && sources_field_kinds(r, n->text) == 0 &&
+            names_find(&r->keys, STR(""), n->text))
+            n->type = NAME_FIELD;
         plan_name(r, n);
         r->is_selected[n->index] |= n->type == NAME_FIELD;
         parts->names++;
     } else if (influx_is_math(n)) {
         for (struct influx_node *argument = n->left; argument; argument = argument->next)
             plan_expression(r, argument, parts);
-    } else if (n->kind == NODE_CALL && r->call_count < INFLUX_COLUMNS_MAX) {
+    } else if (n->kind == NODE_CALL && r->call_count < r->capacity) {
         struct influx_call *call = &r->call[r->call_count];
         n->index                 = r->call_count++;
         call->node               = n;
@@ -331,10 +367,11 @@ plan_expression(struct influx_run *r, struct influx_node *n, struct parts *parts
     } else if (n->kind == NODE_OPERATION && n->op >= OP_ADD) {
         plan_expression(r, n->left, parts);
         plan_expression(r, n->right, parts);
+    } else if (n->kind == NODE_CALL) {
+        influx_fail(r, "a statement may have %u calls", r->capacity);
     } else if (n->kind != NODE_NUMBER) {
         influx_fail(
-            r, n->kind == NODE_CALL ? "a statement may have 512 calls"
-               : n->kind == NODE_STRING
+            r, n->kind == NODE_STRING
                    ? "field must contain at least one variable: a name needs double quotes"
                    : "a column may have fields, numbers, calls and the operators + - * / %% & | ^");
     }
@@ -355,8 +392,9 @@ append_name(struct buf *name, const struct influx_node *n)
 static void
 add_column(struct influx_run *r, struct influx_node *n, struct parts *parts)
 {
-    if (r->column_count == INFLUX_COLUMNS_MAX) {
-        influx_fail(r, "a statement may have 512 columns: name the fields that you need");
+    if (r->column_count == r->capacity) {
+        influx_fail(r, "a statement may have %u columns: name the fields that you need",
+                    r->capacity);
         return;
     }
     r->column[r->column_count++] = (struct influx_column){n->alias, n, SERIES_NO_FIELD};
@@ -405,7 +443,7 @@ static bool
 fits_wildcard(const struct influx_function *f, unsigned kinds)
 {
     enum influx_type type = sources_type_of(kinds);
-    return !f || type >= TYPE_INTEGER || (f->traits & TAKES_TEXTS) ||
+    return !f || type >= TYPE_INTEGER || ((f->traits & TAKES_TEXTS) && !(kinds & KIND_TAG)) ||
            (type == TYPE_BOOLEAN && (f->id == FUNCTION_MIN || f->id == FUNCTION_MAX));
 }
 
@@ -453,7 +491,7 @@ expand_wildcard(struct influx_run *r, struct influx_node *column, struct parts *
         if (!function && wildcard->type == NAME_ANY && r->child_count == 0)
             add_tag_beside_field(r, copy, parts);
     }
-    names_fini(&names);
+    names_clear(r, &names);
 }
 
 static bool
@@ -487,7 +525,7 @@ check_calls(struct influx_run *r, const struct parts *parts)
     const struct influx_function *first = r->call->node->function;
     r->is_one_selector =
         (first->traits & IS_SELECTOR) && (r->call_count == 1 || !(first->traits & NEEDS_NUMBER));
-    memset(r->is_selected, 0, sizeof r->is_selected);
+    memset(r->is_selected, 0, r->capacity * sizeof *r->is_selected);
     for (struct influx_call *c = r->call; c < r->call + r->call_count; c++) {
         if ((c->node->function->traits & GIVES_SEVERAL) && r->call_count > 1)
             return influx_fail(r, "function %s() cannot be combined with other functions",

@@ -8,7 +8,10 @@
 
 #include <stdio.h>
 
-enum { STEPS_A_BYTE = 16 };
+enum {
+    STEPS_A_BYTE = 16,
+    CELL_BYTES   = 3 * sizeof(struct influx_cell) / 2 + 2 * sizeof(struct map_slot),
+};
 
 bool
 influx_fail(struct influx_run *r, const char *format, ...)
@@ -41,6 +44,29 @@ influx_charge(struct influx_run *r, int64_t steps)
     if (r->query->steps < 0)
         influx_fail(r, "the query takes too many steps: simplify its regular expressions and "
                        "arithmetic, or choose fewer topics");
+    return !influx_has_failed(r);
+}
+
+/* Rows count twice, for sorting.  An answer that has begun cannot start again, so a statement with
+ * portions takes the memory for its pieces early. */
+bool
+influx_hold_memory(struct influx_run *r)
+{
+    const struct influx_query  *q     = r->query;
+    const struct influx_shared *all   = q->shared;
+    size_t                      bytes = sizeof *q->script + q->request.text.n +
+                   q->script->owned.n / sizeof(void *) * sizeof(struct influx_node) +
+                   all->names_bytes + all->array_bytes + all->source_bytes +
+                   all->cell_count * CELL_BYTES;
+    bytes += r->portion.state == PORTION_WHOLE
+                 ? q->out.cap
+                 : (size_t)time_max((int64_t)q->out.cap, INT64_C(4) * INFLUX_PIECE_BYTES);
+    for (const struct influx_run *at = q->run; at; at = at->parent)
+        bytes += 2 * at->row_bytes + at->settled_bytes + at->stream_bytes +
+                 at->verdicts.table.cap * sizeof(struct map_slot);
+    if (!influx_has_failed(r) && !query_room_hold(q->request.room, bytes))
+        influx_fail(r,
+                    query_room_is_too_large(q->request.room) ? QUERY_TOO_LARGE : QUERY_CROWDED_OUT);
     return !influx_has_failed(r);
 }
 
@@ -89,19 +115,22 @@ free_run(struct influx_run *r)
                                      &r->keys,
                                      &r->dimensions,
                                      &r->groups,
+                                     &r->word_fields,
+                                     &r->candidates,
                                      &r->list};
     for (uint32_t i = 0; i < r->child_count; i++)
         free_run(r->child[i]);
     fetch_free_set(r);
     fold_clear(r);
     for (size_t i = 0; i < sizeof tables / sizeof(struct influx_names *); i++)
-        names_fini(tables[i]);
+        names_clear(r, tables[i]);
     for (uint32_t i = 0; i < r->call_count; i++)
         stream_clear(&r->stream[i]);
     map_fini(&r->verdicts);
     if (r->statement->zone.p)
         mem_free(r->zone);
     mem_free((void *)r->shown);
+    arena_fini(&r->arrays);
     mem_free(r);
 }
 
@@ -129,10 +158,10 @@ begin_statement(struct influx_query *q)
 static void
 free_statement(struct influx_query *q)
 {
+    names_clear(q->top, &q->shared->texts);
     free_run(q->top);
     for (uint32_t i = 0; i < q->shared->pattern_count; i++)
         influx_pattern_free(q->shared->pattern[i]);
-    names_fini(&q->shared->texts);
     mem_free(q->shared);
     q->top = q->run = NULL;
 }
@@ -158,11 +187,15 @@ end_statement(struct influx_query *q)
     q->index++;
     if (influx_has_failed(q->top)) {
         q->out.n = q->shared->answer_from;
+        if (q->shared->open_brackets)
+            render(&q->out, str_of(q->shared->open_brackets));
         render_string(&q->out, "error", str_of(q->shared->problem));
         for (; q->index < q->script->count; q->index++)
             buf_sayf(&q->out, "},{\"statement_id\":%u,\"error\":\"not executed\"", q->index);
     } else {
         render(&q->out, q->top->has_series ? STR("]") : STR(""));
+        if (q->top->has_series && q->top->statement->kind == STATEMENT_SELECT)
+            q->shared->warning[WARNING_DATABASE][0] = '\0'; /* MQTT topics are in each database */
         write_warnings(q);
         render(&q->out, q->shared->is_partial ? STR(",\"partial\":true") : STR(""));
     }
@@ -182,10 +215,7 @@ continue_statement(struct influx_query *q)
     if (!is_done && !influx_has_failed(r))
         is_done = r->statement->kind == STATEMENT_SELECT ? table_write(r) : show_write(r);
     sources_warn_of_tag(r);
-    if (q->out.n > INFLUX_ANSWER_BYTES_MAX)
-        influx_fail(r,
-                    "the answer has more than 64 MiB: shorten the range, or use a longer interval");
-    if (influx_has_failed(r) || (is_done && !r->parent)) {
+    if (!influx_hold_memory(r) || (is_done && !r->parent)) {
         end_statement(q);
     } else if (is_done) {
         fold_clear(r);
@@ -227,6 +257,30 @@ influx_query_free(struct influx_query *q)
     mem_free(q);
 }
 
+struct influx_query *
+influx_query_renew(struct influx_query *q)
+{
+    struct influx_query *fresh = influx_query_new(&q->request);
+    influx_query_free(q);
+    return fresh;
+}
+
+bool
+influx_query_has_piece(const struct influx_query *q)
+{
+    return q->run && q->out.n >= INFLUX_PIECE_BYTES;
+}
+
+struct str
+influx_query_take_piece(struct influx_query *q)
+{
+    const struct str piece = buf_str(&q->out);
+    buf_reset(&q->out);
+    q->shared->answer_from   = 0;
+    q->shared->open_brackets = q->top->written_rows > 0 ? "]]}]" : q->top->has_series ? "]" : NULL;
+    return piece;
+}
+
 bool
 influx_query_work(struct influx_query *q)
 {
@@ -237,7 +291,7 @@ influx_query_work(struct influx_query *q)
     }
     if (q->is_valid && !q->run && q->index < q->script->count)
         begin_statement(q);
-    if (q->run && continue_statement(q))
+    if (influx_query_has_piece(q) || (q->run && continue_statement(q)))
         return true;
     if (q->is_valid && q->index < q->script->count)
         return false;

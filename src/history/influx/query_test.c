@@ -4,14 +4,20 @@
 #include "tests/long_test.h"
 #include "tests/unit.h"
 
-/* Expects that the answer contains the text, in which a ' stands for a ". */
+/* Expects that the answer contains the text, in which a ' stands for a ".  With an empty pool,
+ * the portions are as small as they can be, which must not change the answer. */
 static void
 expect_answer(int64_t epoch_ns, struct str query, const char *expected)
 {
-    struct buf answer = {0};
-    influx_kit_ask((struct influx_request){query, STR("{\"t\":\"b c\",\"n\":2,\"bad\":[]}"),
-                                           STR("mine"), epoch_ns, .rules = NULL},
-                   &answer);
+    struct buf            answer = {0}, in_portions = {0};
+    struct influx_request request = {query, STR("{\"t\":\"b c\",\"n\":2,\"bad\":[]}"), STR("mine"),
+                                     epoch_ns, .databases = STR("mine\0")};
+    influx_kit_ask(request, &answer);
+    request.room = &(struct query_room){&(struct query_pool){0}, .pool_bytes = 384 << 20};
+    influx_kit_ask(request, &in_portions);
+    if (!str_eq(buf_str(&answer), buf_str(&in_portions)))
+        fail_msg("%.*s\ngives %.*s in portions", STR_ARG(query), STR_ARG(buf_str(&in_portions)));
+    buf_fini(&in_portions);
     for (size_t i = 0; i < answer.n; i++)
         answer.p[i] = answer.p[i] == '"' ? '\'' : answer.p[i];
     if (!str_holds(buf_str(&answer), str_of(expected)))
@@ -153,6 +159,8 @@ refusals(void **state)
         {"SELECT sample(*) FROM none", "sample() is not supported"},
         {"CREATE CONTINUOUS QUERY q ON d BEGIN", "continuous queries are not supported"},
         {"CREATE USER me WITH PASSWORD 'x'", "'error':'CREATE USER is not supported"},
+        {"SHOW SERIES WHERE x > 1", "invalid tag comparison operator"},
+        {"SHOW TAG KEYS WHERE x = 1", "single quotes"},
         {"SHOW USERS", "SHOW USERS is not supported"},
         {"SELECT x INTO b FROM a", "INTO is not supported"},
         {"from(bucket: \"b\") |> last()", "Flux is not supported"},
@@ -195,6 +203,8 @@ limits(void **state)
     expect_repeated("", "SHOW SERIES;", 101, "more than 100 statements");
     expect_repeated("SHOW SERIES FROM a", ",/a/", 101, "100 regular expressions");
     expect_repeated("SHOW SERIES", " ", 65536, "at most 64 KiB");
+    expect("SELECT max(x) FROM a, z WHERE time > -500s GROUP BY time(1ms)",
+           "]]}],'error':'max-select-buckets");
     expect("SELECT x FROM /^(.*?){30}(.*?){30}[ab]{2}/", "too many steps");
 }
 
@@ -234,6 +244,52 @@ the_earliest_of_equal_extremes_wins(void **state)
     expect("SELECT min(n) FROM (SELECT n FROM d..air WHERE n > 0 GROUP BY room)", "[[2000,8]]");
 }
 
+/* Broken if a row is lost or repeated where two portions meet. */
+static void
+portions(void **state)
+{
+    (void)state;
+    expect("SELECT x FROM a ORDER BY time DESC", "[[5000,2],[2000,5],[2000,4],[1000,1]]");
+    expect("SELECT x FROM a LIMIT 2 OFFSET 2", "[[2000,5],[5000,2]]");
+    expect("SELECT x, s FROM d..air fill(previous)", "[2000,2.5,'off'],[4000,4.5,'off']]");
+    expect("SELECT x FROM /./ GROUP BY * SLIMIT 1 SOFFSET 1", "'z'},'columns':['time','x']");
+    expect("SELECT median(x), sum(x), difference(median(x)) FROM a GROUP BY time(1s) fill(none)",
+           "[[1000,1,1,null],[2000,4.5,9,3.5],[5000,2,2,-2.5]]");
+    expect("SELECT last(x), s FROM d..air GROUP BY time(2s), room", "[[0,1.5,'on'],");
+    expect("SELECT sum(median) FROM (SELECT median(x) FROM d..air GROUP BY time(1s), *)",
+           "[[0,8.5]]");
+}
+
+/* Broken if an error spoils an earlier statement, or hides that memory is the cause. */
+static void
+late_errors(void **state)
+{
+    struct buf        answer = {0};
+    struct query_room room   = {.pool = &(struct query_pool){.bytes = 2 << 20}};
+    (void)state;
+    influx_kit_ask(
+        (struct influx_request){STR("SELECT max(x) FROM a WHERE time > -20s GROUP BY time(1ms);"
+                                    "SELECT max(x) FROM a WHERE time > -90s GROUP BY time(1ms)"),
+                                .epoch_ns = 1000000, .room = &room},
+        &answer);
+    assert_true(
+        str_holds(buf_str(&answer),
+                  STR("null]]}]},{\"statement_id\":1,\"error\":\"" QUERY_TOO_LARGE "\"}]}")));
+    buf_fini(&answer);
+}
+
+/* Broken if a misspelt database looks like an empty one, or a chart of MQTT topics gets a warning.
+ */
+static void
+unknown_databases(void **state)
+{
+    (void)state;
+    expect("SELECT x FROM typo..air", "'text':'database not found");
+    expect("SHOW MEASUREMENTS ON typo", "'text':'database not found");
+    expect("SELECT x FROM d..none", "{'statement_id':0}");
+    expect("SELECT x FROM typo..z", "[[2000,-2]]}]}]}");
+}
+
 int
 main(void)
 {
@@ -245,6 +301,9 @@ main(void)
         cmocka_unit_test(limits),
         cmocka_unit_test(written_series),
         cmocka_unit_test(subqueries),
+        cmocka_unit_test(portions),
+        cmocka_unit_test(late_errors),
+        cmocka_unit_test(unknown_databases),
         cmocka_unit_test(each_comparison_counts),
         cmocka_unit_test(a_subquery_inherits_the_zone),
         cmocka_unit_test(a_change_of_zero_is_not_negative),

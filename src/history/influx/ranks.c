@@ -124,7 +124,7 @@ give_top(const struct interval *v)
     const struct influx_node *tags = v->call->aggregate->left->next, *limit = tags;
     struct influx_names       seen = {0};
     struct buf                key  = {0};
-    size_t                    kept = 0, names_bytes = v->run->query->shared->names_bytes;
+    size_t                    kept = 0;
     while (limit->next)
         limit = limit->next;
     for (size_t i = 0; i < v->count && (int64_t)kept < limit->integer; i++) {
@@ -139,9 +139,8 @@ give_top(const struct interval *v)
         if (tags == limit || seen.count > kept)
             v->at[kept++] = v->at[i];
     }
-    names_fini(&seen);
+    names_clear(v->run, &seen);
     buf_fini(&key);
-    v->run->query->shared->names_bytes = names_bytes;
     give_readings(v, v->at, kept);
 }
 

@@ -12,6 +12,7 @@
  *     fold.c        brings each reading to its *group*, which is a series of the answer
  *     cells.c       sums up a group's readings for one call and interval, in any order
  *     kept_rows.c   keeps single readings, for a plain SELECT and for ranks.c, which has median()
+ *     portions.c    divides a range whose single readings would take too much memory
  *     stream.c      computes the results of a call for one group
  *     table.c       joins the streams; show.c makes lists instead; answer.c writes the JSON
  *
@@ -34,20 +35,21 @@
 /* InfluxDB's times are nanoseconds in 64 bits.  These are their milliseconds. */
 #define INFLUX_TIMES ((struct span){-INT64_MAX / MS_NS, INT64_MAX / MS_NS})
 
-/* The first five limits apply to a statement together with its subqueries. */
+/* The first four limits apply to a statement together with its subqueries. */
 enum {
-    INFLUX_POINTS_MAX       = 500000,  /* single values that are kept without an aggregate */
-    INFLUX_RANKED_MAX       = 2000000, /* the same, for median() and for subqueries */
-    INFLUX_VALUES_MAX       = 1000000, /* the cells; also the results, including the filled ones */
-    INFLUX_PATTERNS_MAX     = 100,
-    INFLUX_NAMES_BYTES_MAX  = 128 << 20, /* of all tables of names */
-    INFLUX_GROUPS_MAX       = 10000,
-    INFLUX_SERIES_MAX       = 200000, /* groups times fields; the fields of all topics in a list */
-    INFLUX_COLUMNS_MAX      = 512,
-    INFLUX_REACH_MAX        = 4,         /* nested functions that each need one more interval */
-    INFLUX_STEPS_MAX        = 200000000, /* of all patterns and expressions of a request */
-    INFLUX_ANSWER_BYTES_MAX = 64 << 20,
+    INFLUX_KEPT_MAX        = 2000000, /* single values at a time; sorting more would take seconds */
+    INFLUX_VALUES_MAX      = 1000000, /* the cells; also the results, including the filled ones */
+    INFLUX_PATTERNS_MAX    = 100,
+    INFLUX_NAMES_BYTES_MAX = 128 << 20, /* of all tables of names */
+    INFLUX_GROUPS_MAX      = 10000,
+    INFLUX_SERIES_MAX      = 200000, /* groups times fields; the fields of all topics in a list */
+    INFLUX_COLUMNS_MAX     = 2048,   /* also the fields, and the calls */
+    INFLUX_REACH_MAX       = 4,      /* nested functions that each need one more interval */
+    INFLUX_STEPS_MAX       = 200000000, /* of all patterns and expressions of a request */
+    INFLUX_PIECE_BYTES     = 240 << 10, /* a longer answer is sent in pieces */
 };
+
+enum { KIND_TAG = 1 << 15 }; /* beside enum kind_bit: the column of a subquery shows a tag */
 
 static inline int64_t
 influx_ns_of(int64_t ms)
@@ -155,6 +157,7 @@ struct influx_names {
     struct map           by_name;
     struct influx_name **at;
     uint32_t             count, cap;
+    size_t               bytes;
 };
 
 enum influx_input { INPUT_WRITTEN, INPUT_MQTT, INPUT_SUBQUERY };
@@ -166,6 +169,7 @@ struct influx_series {
     struct influx_tag *tag; /* sorted by their keys */
     uint32_t           tag_count;
     bool               is_chosen; /* FROM stands for this written series */
+    bool is_sorted_by_name;       /* before the time, as InfluxDB lists the totals of a subquery */
     /* An MQTT topic belongs to mqtt_consumer, and to a measurement of its own name. */
     struct influx_group *group[2];
     uint32_t             group_count; /* 0 until the fold needs them */
@@ -194,20 +198,6 @@ struct influx_cell {
     struct influx_reading low, high;
 };
 
-struct influx_cells {
-    struct influx_cell *at;
-    uint32_t            count, cap, recent; /* the last is the index of the latest change */
-    struct map         *places; /* by their times, once the cells are out of order; else NULL */
-    bool has_value;             /* a cell has got a reading that an answer does not show as null */
-};
-
-struct influx_group {
-    struct influx_series series; /* as the parent of a subquery sees it */
-    enum influx_input    input;  /* of its readings */
-    struct influx_cells *cells;  /* for each call; NULL until the group has a reading */
-    struct buf           rows[INFLUX_REACH_MAX + 1];
-};
-
 struct influx_point {
     int64_t                  ns;
     struct influx_value      value;
@@ -218,6 +208,25 @@ struct influx_point {
 struct influx_stream {
     struct influx_point *at;
     size_t               count, cap, next;
+};
+
+struct influx_cells {
+    struct influx_cell *at;
+    uint32_t            count, cap, recent; /* the last is the index of the latest change */
+    struct map         *places; /* by their times, once the cells are out of order; else NULL */
+    bool has_value;             /* a cell has got a reading that an answer does not show as null */
+    /* The earlier portions have left the first cells, and the results of their rows. */
+    uint32_t             settled_count;
+    struct influx_stream settled;
+};
+
+struct influx_group {
+    struct influx_series series; /* as the parent of a subquery sees it */
+    enum influx_input    input;  /* of its readings */
+    struct influx_cells *cells;  /* for each call; NULL until the group has a reading */
+    struct buf           rows[INFLUX_REACH_MAX + 1];
+    uint64_t             census_count, census_bytes; /* of all its rows */
+    bool                 is_skipped;                 /* by the current portion */
 };
 
 struct influx_column {
@@ -253,6 +262,19 @@ enum influx_extent {
     EXTENT_SHORT,
 };
 
+struct influx_portion {
+    enum {
+        PORTION_WHOLE, /* the statement tries its whole range */
+        PORTION_CENSUS,
+        PORTION_PART,
+        PORTION_TOO_LARGE, /* the read stops, and is repeated with fewer times */
+    } state;
+    struct span times, rest; /* milliseconds; the latter also has the later portions */
+    struct span seen;        /* the times of its rows */
+    uint32_t    until_index; /* it has the shown groups before this one */
+    int64_t     steps;       /* that the request had before the first portion */
+};
+
 struct influx_run {
     struct influx_query     *query;
     struct influx_statement *statement;
@@ -262,10 +284,10 @@ struct influx_run {
 
     /* sources.c */
     struct influx_names series[INPUT_SUBQUERY],
-        names[INPUT_SUBQUERY];                  /* the latter: their fields */
-    struct influx_names policies;               /* by database */
-    struct influx_names measurements;           /* the written ones, by database */
-    struct influx_names fields, keys;           /* of all sources, without an owner */
+        names[INPUT_SUBQUERY];        /* the latter: their fields */
+    struct influx_names policies;     /* by database */
+    struct influx_names measurements; /* the written ones, by database */
+    struct influx_names fields, keys; /* of all sources; only SHOW has owners: measurements */
     struct str          filter[INPUT_SUBQUERY]; /* p is NULL if the input is not read */
     bool                has_consumer, has_topic_sources;
     bool                has_mqtt_topic; /* a topic has matched FROM */
@@ -279,23 +301,26 @@ struct influx_run {
     struct influx_node *condition; /* without its times; NULL: always true */
     struct span         own_ns;    /* its times; both bounds are inclusive */
     uint32_t            condition_node_count;
-    bool                compares_texts; /* with another name than `topic` */
-    struct str          foreign_tag;    /* a tag other than `topic` that the statement uses */
+    struct influx_node *measurement_condition; /* replaces `condition` in SHOW MEASUREMENTS */
+    bool                compares_texts;        /* with another name than `topic` */
+    struct str          foreign_tag; /* a tag other than `topic` that the statement uses */
 
     /* plan.c */
-    struct str           field[SERIES_SET_FIELDS_MAX];
-    enum influx_type     field_type[SERIES_SET_FIELDS_MAX];
-    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* a sample needs one such field */
-    struct influx_column column[INFLUX_COLUMNS_MAX];
-    struct influx_call   call[INFLUX_COLUMNS_MAX];
-    uint32_t             field_count, column_count, call_count, node_count;
-    struct str           time_name;
-    struct influx_names  dimensions; /* the sorted keys of GROUP BY */
-    struct grid          grid;       /* step_ms is 0 without GROUP BY time() */
-    bool                 has_own_interval, has_aggregates;
-    bool                 is_one_selector; /* so a row without an interval has the reading's time */
-    bool                 is_one_mqtt_group; /* all MQTT topics go into the same group */
-    bool                 has_reach[INFLUX_REACH_MAX + 1];
+    struct arena          arrays;   /* has those by field, column and call */
+    uint32_t              capacity; /* of each array */
+    struct str           *field;
+    enum influx_type     *field_type;
+    bool                 *is_selected; /* a sample needs one such field */
+    struct influx_column *column;
+    struct influx_call   *call;
+    uint32_t              field_count, column_count, call_count, node_count;
+    struct str            time_name;
+    struct influx_names   dimensions; /* the sorted keys of GROUP BY */
+    struct grid           grid;       /* step_ms is 0 without GROUP BY time() */
+    bool                  has_own_interval, has_aggregates;
+    bool                  is_one_selector; /* so a row without an interval has the reading's time */
+    bool                  is_one_mqtt_group; /* all MQTT topics go into the same group */
+    bool                  has_reach[INFLUX_REACH_MAX + 1];
     /* InfluxDB reads one interval before the range, or as many as the longest moving average has.
      * Calls that reach further back get empty intervals there. */
     int64_t read_reach_max;
@@ -310,20 +335,29 @@ struct influx_run {
     bool               is_in_log; /* the read is past the statistics */
 
     /* fold.c */
-    struct influx_names   groups; /* by measurement and the values of their tags */
+    struct influx_names   groups;      /* by measurement and the values of their tags */
+    struct influx_names   word_fields; /* by MQTT topic; only for a plain SELECT */
     struct influx_series *recent;
+    struct influx_value  *value;  /* of the current sample, by field */
     struct buf            logged; /* rows of points from the log, which may replace each other */
     uint32_t              used_group_count, serial, found_count;
     struct span           found;         /* the times that a probe of the log has seen */
     bool                  is_disordered; /* integral() needs another read, which keeps rows */
 
+    /* portions.c, kept_rows.c and stream.c */
+    struct influx_portion portion;
+    struct influx_names   row_texts;
+    struct arena          selected_rows; /* that the settled results point to */
+    size_t                row_bytes, settled_bytes, stream_bytes;
+
     /* table.c and show.c */
-    struct influx_names   list;
+    struct influx_names   list, candidates;
     struct influx_group **shown, *group; /* the latter is being written */
     uint32_t              shown_count, shown_index, stream_count;
-    struct influx_stream  stream[INFLUX_COLUMNS_MAX];
-    struct influx_value   value[INFLUX_COLUMNS_MAX]; /* of the current row, by field or by call */
+    struct influx_stream *stream;
+    struct influx_value  *output; /* of the current row, by field or by call */
     size_t                row_index, written_rows, value_count;
+    size_t                passed_rows; /* of the group, in earlier portions */
     bool                  has_series;
 };
 
@@ -333,17 +367,19 @@ enum influx_warning {
     WARNING_POLICY,
     WARNING_DURATION,
     WARNING_CAST,
+    WARNING_DATABASE,
     WARNING_COUNT,
 };
 
 /* The state that a statement shares with its subqueries. */
 struct influx_shared {
-    char   problem[INFLUX_PROBLEM_BYTES], warning[WARNING_COUNT][INFLUX_PROBLEM_BYTES];
-    size_t answer_from; /* where its part of the answer begins */
+    char        problem[INFLUX_PROBLEM_BYTES], warning[WARNING_COUNT][INFLUX_PROBLEM_BYTES];
+    size_t      answer_from;   /* where its unsent part of the answer begins */
+    const char *open_brackets; /* closes the part that has been sent, or is NULL */
     struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];
     uint32_t               pattern_count;
     struct influx_names    texts; /* owns the texts of kept values */
-    size_t                 names_bytes, cell_count, kept_count;
+    size_t                 names_bytes, cell_count, kept_count, array_bytes, source_bytes;
     bool                   is_partial; /* a limit has kept names out of a list */
 };
 
@@ -370,6 +406,8 @@ void influx_warn(struct influx_run *r, enum influx_warning kind, const char *for
     __attribute__((format(printf, 3, 4)));
 /* Takes steps from the request's budget.  Returns false if the statement has failed. */
 bool influx_charge(struct influx_run *r, int64_t steps);
+/* Counts the memory of the request in its room.  Returns false if the statement has failed. */
+bool influx_hold_memory(struct influx_run *r);
 /* These two return memory that lasts as long as the request.  The second frees the buffer. */
 void      *influx_allocate(struct influx_run *r, size_t bytes);
 struct str influx_keep_text(struct influx_run *r, struct buf *text);
@@ -389,7 +427,7 @@ struct influx_name *names_find(const struct influx_names *names, struct str owne
 /* Gives the name zeroed data, and returns them. */
 void *names_attach(struct influx_run *r, struct influx_name *name, size_t bytes);
 void  names_sort(struct influx_names *names);
-void  names_fini(struct influx_names *names);
+void  names_clear(struct influx_run *r, struct influx_names *names);
 /* Returns the value with a text that lasts as long as the statement. */
 struct influx_value names_keep_value(struct influx_run *r, struct influx_value value);
 
@@ -399,6 +437,8 @@ struct influx_value names_keep_value(struct influx_run *r, struct influx_value v
 void sources_begin(struct influx_run *r);
 /* Returns true if that stage has skipped series on which the plan may depend. */
 bool sources_need_full_list(const struct influx_run *r);
+/* Returns true if the stage has to be repeated to learn whether the database exists. */
+bool sources_widen_list(struct influx_run *r);
 /* After that stage, chooses among the written series, and sets the filter for MQTT topics. */
 void sources_choose(struct influx_run *r);
 /* Collects the fields and the keys of all sources, whose subqueries must have their plans. */
@@ -442,6 +482,11 @@ bool condition_contradicts(struct influx_run *r, const struct influx_node *n,
                            const struct influx_key *key);
 /* Returns true if some values of the fields would let a sample of the series count. */
 bool condition_allows(struct influx_run *r, const struct influx_series *s);
+/* These two judge `measurement_condition`.  `findings` has a zeroed byte for each of its
+ * condition_node_count comparisons, and the first function gets each series of the measurement. */
+void condition_note_series(struct influx_run *r, const struct influx_node *n,
+                           const struct influx_series *s, uint8_t *findings);
+bool condition_allows_measurement(const struct influx_node *n, const uint8_t *findings);
 /* Returns true if the sample counts.  The condition must allow its series. */
 bool condition_holds(struct influx_run *r, const struct influx_series *s,
                      const struct influx_value *values);
@@ -461,6 +506,8 @@ condition_has_fields(const struct influx_run *r)
 
 /* ---- plan.c ---- */
 
+/* Allocates the arrays, once the names are collected. */
+void plan_begin(struct influx_run *r);
 /* Makes the name a tag, or gives it the index of its field. */
 void plan_name(struct influx_run *r, struct influx_node *name);
 /* Sets call->function, and checks the arguments. */
@@ -486,6 +533,20 @@ bool fetch_visit(struct influx_run *r, const struct entry *e);
 struct span fetch_times_ns(const struct influx_run *r, int64_t reach);
 void        fetch_free_set(struct influx_run *r);
 
+/* ---- portions.c ---- */
+
+void portions_begin(struct influx_run *r);
+bool portions_go_backward(const struct influx_run *r);
+/* Returns true if the group has to keep this row. */
+bool portions_admit_row(struct influx_run *r, struct influx_group *g, int64_t ns,
+                        const struct influx_value *values);
+bool portions_skip_topic(const struct influx_run *r, struct str topic);
+/* These return true if they have sent the run back to STAGE_READ.  Call them after the reads of a
+ * portion, before a group is written, and when its rows are used up. */
+bool portions_read_again(struct influx_run *r);
+bool portions_read_more_groups(struct influx_run *r);
+bool portions_read_more_times(struct influx_run *r);
+
 /* ---- fold.c ---- */
 
 /* Sets the callbacks of a set. */
@@ -497,6 +558,8 @@ void fold_add(struct influx_run *r, struct influx_series *s, int64_t ns,
 void fold_settle(struct influx_run *r);
 /* Returns true if a read from one end of the range has found all that the topic's groups need. */
 bool fold_has_enough(void *run, struct str topic);
+/* Frees all rows, and the cells that are not settled. */
+void fold_drop_portion(struct influx_run *r);
 /* Empties all groups. */
 void fold_clear(struct influx_run *r);
 
@@ -515,6 +578,7 @@ void cells_add_sum(struct influx_run *r, const struct influx_call *call,
 /* The cell must have readings.  Only a selector's result has a time. */
 struct influx_reading cells_result(const struct influx_call *call, const struct influx_cell *cell);
 void                  cells_sort(struct influx_cells *cells);
+void                  cells_drop_unsettled(struct influx_run *r, struct influx_cells *cells);
 void                  cells_clear(struct influx_run *r, struct influx_cells *cells);
 
 /* ---- kept_rows.c ---- */
@@ -523,6 +587,10 @@ size_t             kept_rows_count(const struct influx_run *r, const struct buf 
 struct influx_row *kept_rows_at(const struct influx_run *r, const struct buf *rows, size_t index);
 void kept_rows_append(struct influx_run *r, struct buf *rows, const struct influx_row *head,
                       const struct influx_value *values);
+/* Returns about how much memory a row with these values takes. */
+size_t kept_rows_bytes_of(const struct influx_run *r, const struct influx_value *values);
+/* Returns a copy that outlasts the portion. */
+const struct influx_row *kept_rows_select(struct influx_run *r, const struct influx_row *row);
 /* Sorts the rows by time, merges their parts, and returns their number. */
 size_t kept_rows_sort(struct influx_run *r, struct buf *rows);
 /* Returns how many rows of a group can be in the answer or before it, or 0 for any number. */
@@ -543,6 +611,8 @@ void ranks_compute(struct influx_run *r, const struct influx_call *call, const s
 bool stream_append(struct influx_run *r, struct influx_stream *s, struct influx_point point);
 /* Fills the empty stream of a call with its results for r->group, whose rows must be sorted. */
 void stream_compute(struct influx_run *r, uint32_t call_index);
+/* Computes the results of the group's rows, which cover whole intervals and may then be freed. */
+void stream_settle_portion(struct influx_run *r, struct influx_group *g);
 void stream_clear(struct influx_stream *s);
 
 /* ---- table.c and show.c ---- */
@@ -550,6 +620,8 @@ void stream_clear(struct influx_stream *s);
 /* Each writes a part of the answer, and returns true once all of it is written. */
 bool table_write(struct influx_run *r);
 bool show_write(struct influx_run *r);
+/* Returns a shown group, in the order of the answer. */
+struct influx_group *table_group_at(const struct influx_run *r, uint32_t index);
 
 /* ---- answer.c ---- */
 

@@ -68,6 +68,19 @@ add_tags(struct influx_run *r, const struct influx_series *s, struct str measure
     buf_fini(&item);
 }
 
+/* A measurement is only a candidate until the condition has seen all its series. */
+static void
+add_measurement(struct influx_run *r, struct influx_series s, struct str measurement)
+{
+    struct influx_name *name =
+        names_add(r, r->measurement_condition ? &r->candidates : &r->list, STR(""), measurement);
+    s.measurement = measurement;
+    if (r->measurement_condition)
+        condition_note_series(r, r->measurement_condition, &s,
+                              name->data ? name->data
+                                         : names_attach(r, name, r->condition_node_count + 1));
+}
+
 static void
 add_items(struct influx_run *r, enum influx_input input, const struct influx_name *field)
 {
@@ -80,7 +93,7 @@ add_items(struct influx_run *r, enum influx_input input, const struct influx_nam
         if (kind == STATEMENT_DATABASES || kind == STATEMENT_POLICIES)
             names_add(r, &r->list, STR(""), kind == STATEMENT_POLICIES ? s->policy : s->database);
         else if (kind == STATEMENT_MEASUREMENTS)
-            names_add(r, &r->list, STR(""), measurements[i]);
+            add_measurement(r, *s, measurements[i]);
         else if (kind == STATEMENT_FIELD_KEYS)
             names_add(r, &r->list, measurements[i], field->text)->kinds |= field->kinds;
         else if (kind == STATEMENT_SERIES)
@@ -165,13 +178,17 @@ show_write(struct influx_run *r)
              name_count    = written_count + r->names[INPUT_MQTT].count;
     for (int work = 0; r->shown_index <= name_count + r->list.count; work++, r->shown_index++) {
         uint32_t i = r->shown_index;
-        if (work == ITEMS_A_CALL || influx_has_failed(r))
+        if (work == ITEMS_A_CALL || r->query->out.n >= INFLUX_PIECE_BYTES || influx_has_failed(r))
             return false;
         if (i < written_count) {
             add_items(r, INPUT_WRITTEN, r->names[INPUT_WRITTEN].at[i]);
         } else if (i < name_count) {
             add_items(r, INPUT_MQTT, r->names[INPUT_MQTT].at[i - written_count]);
         } else if (i == name_count) {
+            for (uint32_t k = 0; k < r->candidates.count; k++)
+                if (condition_allows_measurement(r->measurement_condition,
+                                                 r->candidates.at[k]->data))
+                    names_add(r, &r->list, STR(""), r->candidates.at[k]->text);
             add_defaults(r);
             names_sort(&r->list);
         } else if (r->statement->listing != LISTING_ITEMS) {

@@ -104,6 +104,13 @@ can_use_short_list(const struct influx_statement *s)
     return s->kind == STATEMENT_SELECT && find_only_measurement(s).p && !plan_has_wildcard(s);
 }
 
+static void
+set_written_filter(struct influx_run *r, struct buf *filter)
+{
+    const struct str text    = influx_keep_text(r, filter);
+    r->filter[INPUT_WRITTEN] = filter_problem(text) ? STR(INFLUX_TOPIC_PREFIX "#") : text;
+}
+
 /* A source with a policy lists the whole database, to learn whether that policy exists. */
 void
 sources_begin(struct influx_run *r)
@@ -131,8 +138,7 @@ sources_begin(struct influx_run *r)
         influx_topic_add_name(&filter, s->sources->literal);
     }
     render(&filter, is_any ? STR("#") : STR("/#"));
-    const struct str text    = influx_keep_text(r, &filter);
-    r->filter[INPUT_WRITTEN] = filter_problem(text) ? STR(INFLUX_TOPIC_PREFIX "#") : text;
+    set_written_filter(r, &filter);
 }
 
 static bool
@@ -188,6 +194,36 @@ sources_need_full_list(const struct influx_run *r)
     bool knows_policy   = r->statement->sources->policy.n > 0 || r->policies.count == 1;
     return !has_one_policy || !knows_policy || !knows_names(r, r->statement->columns, false) ||
            !knows_names(r, r->condition, false);
+}
+
+/* Returns true if the list has found no points in the source's database, and nobody has created it.
+ */
+static bool
+lacks_database(const struct influx_run *r, const struct influx_node *source)
+{
+    struct str known = r->query->request.databases;
+    if (!source || source->database.n == 0 || r->policies.count > 0 ||
+        r->statement->kind == STATEMENT_DATABASES)
+        return false;
+    while (known.n > 0)
+        if (str_eq(str_take_until(&known, '\0'), source->database))
+            return false;
+    return !str_eq(source->database, STR("hearsay")) && !str_eq(source->database, STR("telegraf"));
+}
+
+bool
+sources_widen_list(struct influx_run *r)
+{
+    const struct influx_node *source = r->statement->sources;
+    const struct str          before = r->filter[INPUT_WRITTEN];
+    struct buf                filter = {0};
+    if (!lacks_database(r, source) || !find_only_measurement(r->statement).p)
+        return false;
+    render(&filter, STR(INFLUX_TOPIC_PREFIX));
+    influx_topic_add_name(&filter, source->database);
+    render(&filter, STR("/#"));
+    set_written_filter(r, &filter);
+    return !str_eq(before, r->filter[INPUT_WRITTEN]);
 }
 
 /* As in InfluxDB, the lists of tags and measurements cover all policies. */
@@ -262,6 +298,10 @@ void
 sources_choose(struct influx_run *r)
 {
     const struct influx_statement *s = r->statement;
+    if (lacks_database(r, s->sources))
+        influx_warn(r, WARNING_DATABASE,
+                    "database not found: it has no points that you may read, so check its name "
+                    "with SHOW DATABASES");
     choose_written_series(r);
     if (s->kind == STATEMENT_DATABASES || s->kind == STATEMENT_POLICIES)
         return;
@@ -316,6 +356,8 @@ sources_warn_of_tag(struct influx_run *r)
 bool
 sources_want_topic(struct influx_run *r, struct str topic)
 {
+    if (portions_skip_topic(r, topic))
+        return false;
     if (r->input == INPUT_WRITTEN && r->stage != STAGE_WRITTEN_NAMES) {
         const struct influx_name *name = names_find(&r->series[INPUT_WRITTEN], topic, STR(""));
         return name && name->data && ((const struct influx_series *)name->data)->is_chosen;
@@ -381,7 +423,8 @@ sources_note_name(void *run, struct str topic, struct str path, unsigned kinds)
         names_add(r, names, r->field_owner->name, field)->kinds |= kinds;
     else
         r->query->shared->is_partial = true;
-    r->set->caller_bytes = r->query->out.cap + r->query->shared->names_bytes;
+    if (!needs_fields && r->compares_texts && r->input == INPUT_WRITTEN)
+        names_add(r, &r->fields, r->listed->measurement, body_field_flatten(path, room));
 }
 
 uint32_t
@@ -405,7 +448,9 @@ collect_names_of_subquery(struct influx_run *r, const struct influx_run *child)
                                      [TYPE_FLOAT]   = KIND_NUMBER};
     for (const struct influx_column *c = child->column; c < child->column + child->column_count;
          c++)
-        names_add(r, &r->fields, STR(""), c->name)->kinds |= kinds[plan_type_of(child, c->node)];
+        names_add(r, &r->fields, STR(""), c->name)->kinds |=
+            kinds[plan_type_of(child, c->node)] |
+            (c->node->kind == NODE_NAME && c->node->type == NAME_TAG ? KIND_TAG : 0);
     for (uint32_t i = 0; i < child->dimensions.count; i++)
         names_add(r, &r->keys, STR(""), child->dimensions.at[i]->text);
 }

@@ -12,15 +12,19 @@ enum { STEPS_A_ROW = 10 };
 bool
 stream_append(struct influx_run *r, struct influx_stream *s, struct influx_point point)
 {
-    size_t count_max = r->parent ? INFLUX_RANKED_MAX : INFLUX_VALUES_MAX;
+    size_t count_max = r->parent ? INFLUX_KEPT_MAX : INFLUX_VALUES_MAX;
     if (++r->value_count > count_max)
         return influx_fail(r,
                            "max-select-buckets limit exceeded: more than %zu values; shorten the "
                            "range, or use a longer GROUP BY time() or fill(none)",
                            count_max);
     if (s->count == s->cap) {
-        s->cap = 2 * s->cap + 16;
-        s->at  = mem_resize(s->at, s->cap * sizeof *s->at);
+        size_t more = s->cap / 2 + 16;
+        r->stream_bytes += more * sizeof *s->at;
+        if (!influx_hold_memory(r))
+            return false;
+        s->cap += more;
+        s->at = mem_resize(s->at, s->cap * sizeof *s->at);
     }
     s->at[s->count++] = point;
     return true;
@@ -164,21 +168,53 @@ fill_gaps(const struct influx_run *r, const struct influx_call *call, struct inf
 
 /* ---- aggregates ---- */
 
-/* The line between two readings is cut at the end of the earlier one's interval.  As in InfluxDB,
- * the rest counts for the later one's, and the intervals between them get no row. */
 static void
-compute_integrals(struct influx_run *r, const struct influx_call *call, struct influx_cells *cells,
-                  struct influx_stream *s)
+add_rows_to_cells(struct influx_run *r, const struct influx_call *call, const struct buf *rows,
+                  struct influx_cells *cells)
 {
-    const struct buf         *rows    = &r->group->rows[call->reach];
-    const struct influx_cell *before  = NULL;
-    double                    unit_ns = (double)find_unit_ns(call->aggregate, SECOND_NS);
     for (size_t i = 0; call->uses_rows && i < kept_rows_count(r, rows); i++) {
         const struct influx_row *row = kept_rows_at(r, rows, i);
         if (influx_takes(call, row->value[call->field]))
             cells_add(r, call, row->series, cells_find(r, cells, row->ns),
                       (struct influx_reading){row->ns, row->value[call->field]});
     }
+}
+
+void
+stream_settle_portion(struct influx_run *r, struct influx_group *g)
+{
+    for (uint32_t i = 0; g->cells && i < r->call_count; i++) {
+        const struct influx_call *call  = &r->call[i];
+        struct influx_cells      *cells = &g->cells[i];
+        struct buf               *rows  = &g->rows[call->reach];
+        size_t                    index = cells->settled.count;
+        if (call->uses_rows && !influx_charge(r, STEPS_A_ROW * (int64_t)kept_rows_sort(r, rows)))
+            return;
+        if (call->aggregate->function->id == FUNCTION_INTEGRAL)
+            add_rows_to_cells(r, call, rows, cells);
+        else if (call->uses_rows)
+            ranks_compute(r, call, rows, &cells->settled);
+        for (; index < cells->settled.count; index++) {
+            struct influx_point *p = &cells->settled.at[index];
+            p->value               = names_keep_value(r, p->value);
+            p->row                 = p->row ? kept_rows_select(r, p->row) : NULL;
+        }
+        cells_sort(cells);
+        cells->settled_count = cells->count;
+    }
+    r->settled_bytes += r->stream_bytes;
+    r->stream_bytes = r->value_count = 0;
+}
+
+/* The line between two readings is cut at the end of the earlier one's interval.  As in InfluxDB,
+ * the rest counts for the later one's, and the intervals between them get no row. */
+static void
+compute_integrals(struct influx_run *r, const struct influx_call *call, struct influx_cells *cells,
+                  struct influx_stream *s)
+{
+    const struct influx_cell *before  = NULL;
+    double                    unit_ns = (double)find_unit_ns(call->aggregate, SECOND_NS);
+    add_rows_to_cells(r, call, &r->group->rows[call->reach], cells);
     cells_sort(cells);
     for (uint32_t i = 0; i < cells->count; i++) {
         const struct influx_cell *cell = &cells->at[i];
@@ -223,6 +259,9 @@ static void
 compute_aggregate(struct influx_run *r, const struct influx_call *call, struct influx_cells *cells,
                   struct influx_stream *s)
 {
+    *s             = cells->settled;
+    cells->settled = (struct influx_stream){0};
+    r->value_count += s->count;
     cells_sort(cells);
     if (call->uses_rows)
         ranks_compute(r, call, &r->group->rows[call->reach], s);

@@ -21,6 +21,9 @@ call_has_value(struct influx_run *r, struct influx_group *g, uint32_t index)
     bool is_final                    = r->grid.step_ms == 0 && (call->types & (1u << TYPE_ENDED));
     if (!call->uses_rows)
         return cells->has_value && !(is_final && cells->at->high.value.type == TYPE_ENDED);
+    for (size_t i = 0; i < cells->settled.count; i++)
+        if (cells->settled.at[i].value.type != TYPE_ENDED)
+            return true;
     for (size_t i = is_final ? kept_rows_sort(r, rows) : kept_rows_count(r, rows); i-- > 0;) {
         const struct influx_value value = kept_rows_at(r, rows, i)->value[call->field];
         if (influx_takes(call, value) && (is_final || value.type != TYPE_ENDED))
@@ -68,16 +71,24 @@ choose_groups(struct influx_run *r)
     }
 }
 
+struct influx_group *
+table_group_at(const struct influx_run *r, uint32_t index)
+{
+    return r->shown[r->statement->is_descending ? r->shown_count - 1 - index : index];
+}
+
 static void
 begin_group(struct influx_run *r)
 {
-    r->group = r->shown[r->statement->is_descending ? r->shown_count - 1 - r->shown_index
-                                                    : r->shown_index];
+    if (portions_read_more_groups(r))
+        return;
+    r->group = table_group_at(r, r->shown_index);
     for (uint32_t reach = 0; reach <= INFLUX_REACH_MAX; reach++)
         kept_rows_sort(r, &r->group->rows[reach]);
     for (uint32_t i = 0; i < r->call_count || i < r->field_count; i++)
-        r->value[i] = VALUE_NONE;
+        r->output[i] = VALUE_NONE;
     r->row_index    = r->statement->offset;
+    r->passed_rows  = 0;
     r->stream_count = 0;
 }
 
@@ -87,8 +98,9 @@ end_group(struct influx_run *r)
     for (uint32_t i = 0; i < r->call_count; i++)
         stream_clear(&r->stream[i]);
     answer_end_series(r);
-    r->value_count = r->parent ? 0 : r->value_count;
-    r->group       = NULL;
+    r->value_count  = r->parent ? 0 : r->value_count;
+    r->stream_bytes = 0;
+    r->group        = NULL;
     r->shown_index++;
 }
 
@@ -123,17 +135,28 @@ set_value(struct influx_run *r, uint32_t index, struct influx_value value)
         value = plan_fill_value(r, r->call_count > 0 ? plan_type_of(r, r->call[index].node)
                                                      : r->field_type[index]);
     if (value.type != TYPE_NONE || r->statement->fill != FILL_PREVIOUS)
-        r->value[index] = value;
+        r->output[index] = value;
 }
 
 /* Returns the current group's tag that the parent reads as this field, as in distinct(host). */
 static struct influx_value
 find_tag_for_parent(const struct influx_run *r, uint32_t field)
 {
-    if (r->parent->field_type[field] != TYPE_TEXT || r->value[0].type == TYPE_UNKNOWN)
+    if (r->parent->field_type[field] != TYPE_TEXT || r->output[0].type == TYPE_UNKNOWN)
         return VALUE_NONE;
     const struct str tag = sources_find_tag(&r->group->series, r->parent->field[field]);
-    return tag.n > 0 ? value_of_text(tag) : VALUE_NONE;
+    return tag.n > 0 || ((r->parent->call_count == 0 || !r->parent->is_selected[field]) &&
+                         names_find(&r->dimensions, STR(""), r->parent->field[field]))
+               ? value_of_text(tag)
+               : VALUE_NONE;
+}
+
+static bool
+shows_words(const struct influx_run *r, const struct influx_node *n,
+            const struct influx_scope *scope)
+{
+    return r->word_fields.count > 0 && r->call_count == 0 && n->kind == NODE_NAME &&
+           names_find(&r->word_fields, scope->series->name, n->text);
 }
 
 static void
@@ -145,8 +168,26 @@ pass_row_to_parent(struct influx_run *r, int64_t ns, const struct influx_scope *
     for (uint32_t i = r->column_count; i-- > 0;)
         if (r->column[i].outer_field < parent->field_count)
             parent->value[r->column[i].outer_field] = condition_compute(r->column[i].node, scope);
+    for (uint32_t i = 0; r->word_fields.count > 0 && i < r->column_count; i++)
+        if (shows_words(r, r->column[i].node, scope))
+            names_add(r, &parent->word_fields, r->group->series.name, r->column[i].name);
     influx_charge(r, parent->node_count + parent->condition_node_count);
+    r->group->series.is_sorted_by_name =
+        parent->call_count == 0 && !parent->statement->sources->next &&
+        !r->statement->is_descending && r->has_aggregates && r->grid.step_ms == 0;
     fold_add(parent, &r->group->series, ns, parent->value);
+}
+
+/* The words "off" and "on" are stored as numbers.  Among other words, they become words again. */
+static struct influx_value
+compute_column(const struct influx_run *r, const struct influx_node *n,
+               const struct influx_scope *scope)
+{
+    const struct influx_value value = condition_compute(n, scope);
+    if (value.type != TYPE_FLOAT || (value.number != 0 && value.number != 1) ||
+        !shows_words(r, n, scope))
+        return value;
+    return value_of_text(value.number == 1 ? STR("on") : STR("off"));
 }
 
 static void
@@ -162,7 +203,7 @@ write_row(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
     answer_time(r, ns);
     for (uint32_t i = 0; i < r->column_count; i++) {
         render(&r->query->out, STR(","));
-        answer_value(&r->query->out, condition_compute(r->column[i].node, scope));
+        answer_value(&r->query->out, compute_column(r, r->column[i].node, scope));
     }
 }
 
@@ -196,21 +237,29 @@ write_joined_row(struct influx_run *r)
     }
     const struct influx_row *row = first->row;
     write_row(r, first->ns,
-              &(struct influx_scope){row ? row->series : NULL, row ? row->value : NULL, r->value});
+              &(struct influx_scope){row ? row->series : NULL, row ? row->value : NULL, r->output});
     return true;
 }
 
 static bool
 write_reading_row(struct influx_run *r)
 {
-    size_t count = kept_rows_count(r, r->group->rows), index = r->row_index++;
-    if (index >= count || (r->statement->limit > 0 && index >= kept_rows_needed(r)))
+    size_t count = kept_rows_count(r, r->group->rows), index = r->row_index - r->passed_rows;
+    if (r->statement->limit > 0 && r->row_index >= kept_rows_needed(r))
         return false;
+    if (index >= count) {
+        for (uint32_t i = 0; i < r->field_count; i++) /* for fill(previous) */
+            r->output[i] = r->statement->fill == FILL_PREVIOUS ? names_keep_value(r, r->output[i])
+                                                               : VALUE_NONE;
+        r->passed_rows += count;
+        return portions_read_more_times(r);
+    }
+    r->row_index++;
     const struct influx_row *row =
         kept_rows_at(r, r->group->rows, r->statement->is_descending ? count - 1 - index : index);
     for (uint32_t i = 0; i < r->field_count; i++)
         set_value(r, i, value_is_null(row->value[i]) ? VALUE_NONE : row->value[i]);
-    write_row(r, row->ns, &(struct influx_scope){row->series, r->value, NULL});
+    write_row(r, row->ns, &(struct influx_scope){row->series, r->output, NULL});
     return true;
 }
 
@@ -220,12 +269,11 @@ table_write(struct influx_run *r)
     const struct influx_query *q = r->query;
     int64_t row_steps            = r->node_count + STEPS_A_VALUE * ((int64_t)r->column_count + 1),
             steps_before         = q->steps;
-    size_t bytes_before          = q->out.n;
     if (!r->shown)
         choose_groups(r);
     while (r->shown_index < r->shown_count) {
-        if (steps_before - q->steps + (int64_t)(q->out.n - bytes_before) / 64 > STEPS_A_CALL ||
-            influx_has_failed(r))
+        if (steps_before - q->steps > STEPS_A_CALL || q->out.n >= INFLUX_PIECE_BYTES ||
+            r->stage != STAGE_WRITE || influx_has_failed(r))
             return false;
         if (!r->group)
             begin_group(r);

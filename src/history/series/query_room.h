@@ -13,8 +13,7 @@
 enum { QUERY_SEAT_BYTES = 512 << 10 };
 
 struct query_pool {
-    size_t        bytes;
-    atomic_size_t used_bytes;
+    atomic_size_t bytes, used_bytes;
 };
 
 struct query_room {
@@ -27,7 +26,7 @@ static inline bool
 query_pool_take(struct query_pool *pool, size_t bytes)
 {
     size_t used = atomic_load(&pool->used_bytes);
-    while (bytes <= pool->bytes - used)
+    while (bytes == 0 || used + bytes <= pool->bytes)
         if (atomic_compare_exchange_weak(&pool->used_bytes, &used, used + bytes))
             return true;
     return false;

@@ -180,10 +180,16 @@ struct query_budget *
 query_budget_open(size_t bytes)
 {
     struct query_budget *b = memset(blob_new(sizeof *b), 0, sizeof *b);
-    b->seat_count          = (uint32_t)(bytes / 4 / QUERY_SEAT_BYTES);
-    b->pool.bytes          = bytes - bytes / 4;
+    query_budget_resize(b, bytes);
     list_init(&b->queue);
     return b;
+}
+
+void
+query_budget_resize(struct query_budget *b, size_t bytes)
+{
+    b->seat_count = (uint32_t)(bytes / 4 / QUERY_SEAT_BYTES);
+    b->pool.bytes = bytes - bytes / 4;
 }
 
 void

@@ -23,11 +23,11 @@ struct query_ticket {
     struct query_room room;
 
     struct query_budget *budget; /* NULL unless the ticket runs or waits */
- struct query_user *user;
-    struct list        in_queue;
-    size_t             wanted_bytes; /* of the pool, for the next start */
-    struct conn       *conn;         /* NULL unless the ticket waits */
-    uint32_t           waited_s;
+    struct query_user   *user;
+    struct list          in_queue;
+    size_t               wanted_bytes; /* of the pool, for the next start */
+    struct conn         *conn;         /* NULL unless the ticket waits */
+    uint32_t             waited_s;
 };
 
 /* A blob, because connections close after the layer does. */
@@ -49,7 +49,8 @@ bool query_ticket_can_retry(const struct query_ticket *t);
 void query_ticket_leave(struct query_ticket *t);
 
 struct query_budget *query_budget_open(size_t bytes);
-void query_budget_tick(struct query_budget *b); /* each second */
-void query_budget_close(struct query_budget *b);
+void                 query_budget_resize(struct query_budget *b, size_t bytes);
+void                 query_budget_tick(struct query_budget *b); /* each second */
+void                 query_budget_close(struct query_budget *b);
 
 #endif
