@@ -139,7 +139,7 @@ struct entry {
 };
 
 enum topic_statistics { TOPIC_STATISTICS_UNSAID, TOPIC_STATISTICS_YES, TOPIC_STATISTICS_NO };
-enum { TIME_FIELD_BYTES = 64, TIME_ZONE_BYTES = 64 };
+enum { TIME_FIELD_BYTES = 64, TIME_ZONE_BYTES = 64, COUNTER_TEXT_BYTES = 256 };
 
 /* What the operator says of some topics; of several rules that match a topic the last counts. */
 struct topic_rule {
@@ -156,6 +156,7 @@ struct topic_rule {
     char     time_field[TIME_FIELD_BYTES]; /* the path of the time in a body, or empty */
     char     time_zone[TIME_ZONE_BYTES];   /* of such times that name none; empty: the broker's */
     uint32_t stale_after_s; /* a reading's value holds for at most this long; 0: until the next */
+    char     counter[COUNTER_TEXT_BYTES]; /* a declaration (types_counter.h), or empty */
 };
 
 /* Marks that several hold; a blob (base/blob.h). */

@@ -243,7 +243,7 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
     for (uint32_t i = 0; i < count; i++) {
         zone[i] = zone_open(str_of(rules[i].time_zone));
         zones_bytes += zone[i] ? zone_bytes(zone[i]) : 0;
-        bytes += rules[i].filter.n + strlen(rules[i].time_field);
+        bytes += rules[i].filter.n + strlen(rules[i].time_field) + strlen(rules[i].counter);
     }
     struct reading_rules *all   = blob_new(sizeof *all + zones_bytes + bytes);
     uint8_t              *zones = (uint8_t *)(all->at + count), *text = zones + zones_bytes;
@@ -252,6 +252,7 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         struct reading_rule     *to   = &all->at[all->count];
         to->filter                    = str_copy(&text, from->filter);
         to->time_field                = str_copy(&text, str_of(from->time_field));
+        to->counter                   = str_copy(&text, str_of(from->counter));
         to->is_counted                = topic_rule_has_statistics(from);
         to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
         to->stale_after_ms            = from->stale_after_s * INT64_C(1000);

@@ -51,6 +51,8 @@ struct reading_rule {
 
     const struct zone *zone; /* of the times that name none; NULL: that of the process */
     int64_t stale_after_ms;  /* a value holds for at most this long; 0: until the next reading */
+
+    struct str counter; /* declares the kinds of its counters (core/types/types_counter.h) */
 };
 
 /* An immutable blob. */

@@ -40,6 +40,7 @@ struct series_request {
     bool                   is_last_read;
     struct str             filter;
     struct buf             filter_text, cursor; /* the latter is that of the first read */
+    struct buf             counter;
     uint64_t               unreadable;
 };
 
@@ -152,7 +153,7 @@ send_series(struct conn *c, struct series_request *r)
         render(&r->body, cursor);
         render(&r->body, STR("\"}\n"));
     }
-    struct http_header headers[4] = {
+    struct http_header headers[5] = {
         {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}}};
     uint32_t header_count = 1;
     if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
@@ -162,6 +163,10 @@ send_series(struct conn *c, struct series_request *r)
     if (omitted > 0)
         headers[header_count++] = (struct http_header){
             STR("Hearsay-Omitted"), {omitted_digits, digits_u64((char *)omitted_digits, omitted)}};
+    struct buf remedies = {0};
+    series_write_remedies(&r->writer, &remedies);
+    if (remedies.n > 0)
+        headers[header_count++] = (struct http_header){STR("Hearsay-Doubtful"), buf_str(&remedies)};
     struct http_said said = {
         .status      = 200,
         .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
@@ -169,6 +174,7 @@ send_series(struct conn *c, struct series_request *r)
         .extra_count = header_count,
     };
     http_range_reply(c, &said, &r->body);
+    buf_fini(&remedies);
 }
 
 static void
@@ -178,6 +184,7 @@ free_request(struct series_request *r)
     series_fini(&r->set);
     buf_fini(&r->filter_text);
     buf_fini(&r->cursor);
+    buf_fini(&r->counter);
     buf_fini(&r->body);
     mem_free(r);
 }
@@ -189,7 +196,9 @@ begin_figures(struct conn *c, struct series_request *r)
     r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
                                     server_wall(conn_server(c)), r->writer.with[VALUE_INCREASE]);
 
-    r->writer.courses = &r->figures->courses;
+    r->figures->courses.field   = r->set.field;
+    r->figures->courses.counter = buf_str(&r->counter);
+    r->writer.courses           = &r->figures->courses;
 }
 
 static bool
@@ -340,7 +349,7 @@ is_time(struct str value, const struct http_arguments *a)
     return http_time_parse(value, server_wall(conn_server(a->conn)), &time);
 }
 
-enum { FIELD, SINCE, UNTIL, STEP, ZONE, FORMAT, VALUE, WITH, EARLY };
+enum { FIELD, SINCE, UNTIL, STEP, ZONE, FORMAT, VALUE, WITH, COUNTER, EARLY };
 static const struct http_param rows[] = {
     [FIELD] = HTTP_PARAM(
         "field", NAME, "a path into a JSON body, such as ENERGY.Power or values[0]; up to 16",
@@ -356,18 +365,20 @@ static const struct http_param rows[] = {
          "step", TEXT,
          "a duration, or months or years such as 1mo; by default one that gives at most 300 points",
          .has_near_misses = true, .changes_result = is_time),
-    [ZONE]   = HTTP_PARAM("tz", TEXT,
-                          "the time zone whose calendar the steps follow, such as Europe/Berlin"),
-    [FORMAT] = HTTP_PARAM("format", CHOICE, "overrides the header Accept",
-                          .schema = "'json'|'csv'|'columns'",
-                          .wrong  = "format must be json or csv, or columns"),
-    [VALUE]  = HTTP_PARAM("value", TEXT,
-                          "with format=columns: mean, min, max, last, count, sum, or a figure"),
-    [WITH]   = HTTP_PARAM("with", TEXT,
-                          "a list of average, increase and integral; "
-                            "total adds the whole range to CSV",
-                          .schema = "string", .is_list = true),
-    [EARLY]  = HTTP_PARAM_EARLY,
+    [ZONE]    = HTTP_PARAM("tz", TEXT,
+                           "the time zone whose calendar the steps follow, such as Europe/Berlin"),
+    [FORMAT]  = HTTP_PARAM("format", CHOICE, "overrides the header Accept",
+                           .schema = "'json'|'csv'|'columns'",
+                           .wrong  = "format must be json or csv, or columns"),
+    [VALUE]   = HTTP_PARAM("value", TEXT,
+                           "with format=columns: mean, min, max, last, count, sum, or a figure"),
+    [WITH]    = HTTP_PARAM("with", TEXT,
+                           "a list of average, increase and integral; "
+                              "total adds the whole range to CSV",
+                           .schema = "string", .is_list = true),
+    [COUNTER] = HTTP_PARAM(
+        "counter", TEXT, "for the increase: lifetime, restarting or net, or a list of FIELD:KIND"),
+    [EARLY] = HTTP_PARAM_EARLY,
 };
 const struct http_params http_series_params = {HTTP_ROWS(rows),
                                                .bad_escape = {400, "bad_request", URL_BAD_ESCAPE}};
@@ -465,6 +476,11 @@ read_figures(struct conn *c, const struct http_value *v, struct series_request *
                                      "total needs a figure to show: average, increase or integral");
     if (count == 0)
         return true;
+    if (w->with[VALUE_INCREASE] && v[COUNTER].text.p) {
+        if (!counter_declaration_is_valid(v[COUNTER].text))
+            return http_refuse_parameter(c, "counter " COUNTER_FORMS);
+        render(&r->counter, v[COUNTER].text);
+    }
     begin_figures(c, r);
     r->range.sees_deferred = r->range.is_early;
     return true;

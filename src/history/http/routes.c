@@ -8,6 +8,7 @@
 static const struct api_field series_headers[] = {
     {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
     {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
+    {"Hearsay-Doubtful?", "string", "the remedies for doubtful figures, such as counter=net"},
     {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
     {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
     {0},
@@ -155,6 +156,12 @@ static const struct api_field series[] = {
     {"covered_ms?", "integer", "the time in which a value has held"},
     {"leaps?", "integer", "the changes of a meter that were too large to count"},
     {"approximate?", "boolean", "true if single readings were needed, but are gone"},
+    {"counter?", "string", "the declared kind by which the increase was computed"},
+    {"doubtful?", "boolean", "true if a figure rests on a guess; the next four say more"},
+    {"likely_counter?", "string", "the kind of counter that the readings look like"},
+    {"likely_increase?", "number", "the increase for that kind"},
+    {"held_ms?", "integer", "the longest time for which a value was held unusually long"},
+    {"remedy?", "string", "what settles the doubt"},
     {"points", "Point[]", "one for each step that has a value, the oldest first"},
     {0},
 };

@@ -2,11 +2,12 @@
 
 #include "front/decimal.h"
 #include "front/render.h"
+#include "history/series/doubts.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-enum { POINTS_PER_WRITE = 512, FIGURE_DIGITS = 12 };
+enum { POINTS_PER_WRITE = 512 };
 
 const char *const series_value_names[SERIES_VALUES] = {
     [VALUE_MEAN] = "mean",       [VALUE_MIN] = "min",           [VALUE_MAX] = "max",
@@ -63,24 +64,14 @@ course_of(const struct series_writer *w, const struct series_set *set, uint32_t 
                       : NULL;
 }
 
-/* Hides the rounding errors of a long sum, so that a constant 21.3 has the average 21.3. */
-static double
-round_figure(double value)
-{
-    if (fabs(value) < 1e-9 || fabs(value) >= 1e12)
-        return value;
-    double scale = pow(10, FIGURE_DIGITS - ceil(log10(fabs(value))));
-    return rint(value * scale) / scale;
-}
-
 /* `f` may be NULL. */
 static void
 list_figures(const struct step_figures *f, double value[SERIES_VALUES])
 {
     bool has_held         = f && f->covered_ms > 0;
-    value[VALUE_AVERAGE]  = has_held ? round_figure(f->area / (double)f->covered_ms) : NAN;
-    value[VALUE_INTEGRAL] = has_held ? round_figure(f->area / HOUR_MS) : NAN;
-    value[VALUE_INCREASE] = f ? round_figure(f->increase) : NAN;
+    value[VALUE_AVERAGE]  = has_held ? course_round_figure(f->area / (double)f->covered_ms) : NAN;
+    value[VALUE_INTEGRAL] = has_held ? course_round_figure(f->area / HOUR_MS) : NAN;
+    value[VALUE_INCREASE] = f ? course_round_figure(f->increase) : NAN;
 }
 
 static int
@@ -106,6 +97,57 @@ list_values(const struct series_point *p, const struct course *c, double value[S
                      ? bsearch(p, c->step, c->step_count, sizeof *c->step, compare_with_step)
                      : NULL,
                  value);
+}
+
+/* ---- doubts ---- */
+
+static int64_t
+find_doubtful_hold_ms(const struct series_writer *w, const struct course *c)
+{
+    return w->with[VALUE_AVERAGE] || w->with[VALUE_INTEGRAL] ? doubts_find_held_ms(w->courses, c)
+                                                             : 0;
+}
+
+static void
+write_doubts(const struct series_writer *w, const struct course *c, struct buf *out)
+{
+    const char *kind    = counter_kind_names[doubts_find_counter(c)];
+    int64_t     held_ms = find_doubtful_hold_ms(w, c);
+    if (!*kind && held_ms == 0)
+        return;
+    render(out, STR(",\"doubtful\":true"));
+    if (*kind) {
+        buf_sayf(out, ",\"likely_counter\":\"%s\",\"likely_increase\":", kind);
+        decimal_write_rounded(out, course_round_figure(c->likely_increase));
+    }
+    if (held_ms > 0)
+        buf_sayf(out, ",\"held_ms\":%lld", (long long)held_ms);
+    render(out, STR(",\"remedy\":\""));
+    if (*kind)
+        buf_sayf(out,
+                 "the readings look like a %s counter, which has another increase: if it is one, "
+                 "add counter=%s to the request or to a [topic] section%s",
+                 kind, kind, held_ms > 0 ? "; " : "");
+    if (held_ms > 0)
+        buf_sayf(out, "a value counts for unusually long without a new reading: if the device was "
+                      "not working then, set stale-after in a [topic] section");
+    render(out, STR("\""));
+}
+
+void
+series_write_remedies(const struct series_writer *w, struct buf *out)
+{
+    bool   is_likely[COUNTER_KIND_COUNT] = {0}, is_held = false;
+    size_t at = 0;
+    for (const struct course *c; w->courses && (c = map_next(&w->courses->all, &at));) {
+        is_likely[doubts_find_counter(c)] = true;
+        is_held = is_held || (c->step_count > 0 && find_doubtful_hold_ms(w, c) > 0);
+    }
+    for (enum counter_kind kind = COUNTER_LIFETIME; kind < COUNTER_KIND_COUNT; kind++)
+        if (is_likely[kind])
+            buf_sayf(out, "%scounter=%s", out->n > 0 ? ", " : "", counter_kind_names[kind]);
+    if (is_held)
+        buf_sayf(out, "%sstale-after", out->n > 0 ? ", " : "");
 }
 
 /* ---- a row or an object for each point ---- */
@@ -156,6 +198,10 @@ write_whole_range(const struct series_writer *w, const struct course *c, struct 
         buf_sayf(out, ",\"leaps\":%u", c ? c->leap_count : 0);
     if (c && c->is_approximate)
         render(out, STR(",\"approximate\":true"));
+    if (c && w->with[VALUE_INCREASE] && c->counter != COUNTER_UNDECLARED)
+        buf_sayf(out, ",\"counter\":\"%s\"", counter_kind_names[c->counter]);
+    if (c)
+        write_doubts(w, c, out);
 }
 
 static void

@@ -40,5 +40,8 @@ struct series_writer {
 bool series_write(struct series_writer *w, const struct series_set *set, struct buf *out);
 /* Appends only the member "fields". */
 void series_write_fields(const struct series_set *set, struct buf *out);
+/* Fills an empty buffer with the settings that would settle the doubts about all figures, as in
+ * "counter=net, stale-after". */
+void series_write_remedies(const struct series_writer *w, struct buf *out);
 
 #endif

@@ -6,9 +6,11 @@
 #include <stdlib.h>
 
 enum {
-    UNJOINED_ITEMS = 1 << 16, /* all courses together may have these before they join any */
-    COURSE_ITEMS   = 32,      /* an empty course counts as this many */
-    STEP_RUNS_MAX  = 16,      /* that joining leaves for one step of one day */
+    UNJOINED_ITEMS    = 1 << 16, /* all courses together may have these before they join any */
+    COURSE_ITEMS      = 32,      /* an empty course counts as this many */
+    STEP_RUNS_MAX     = 16,      /* that joining leaves for one step of one day */
+    DECLARED_RUNS_MAX = 144,     /* the same for a declared kind; the rows of a day have no more */
+    FIGURE_DIGITS     = 12,
 };
 
 /* ---- the set ---- */
@@ -59,13 +61,18 @@ courses_open(struct courses *set, struct str topic, uint32_t field)
     struct course *c = courses_find(set, topic, field);
     if (c)
         return c;
-    c                 = mem_new(sizeof *c + topic.n);
-    uint8_t *text     = (uint8_t *)(c + 1);
-    c->topic          = str_copy(&text, topic);
-    c->field          = field;
-    c->oldest_ms      = FAR_MS;
-    c->shown_ms       = -FAR_MS;
-    c->stale_after_ms = reading_rules_find(set->rules, topic).stale_after_ms;
+    c             = mem_new(sizeof *c + topic.n);
+    uint8_t *text = (uint8_t *)(c + 1);
+    c->topic      = str_copy(&text, topic);
+    c->field      = field;
+    c->oldest_ms  = FAR_MS;
+    c->shown_ms   = -FAR_MS;
+
+    const struct reading_rule rule = reading_rules_find(set->rules, topic);
+    c->stale_after_ms              = rule.stale_after_ms;
+    if (set->field &&
+        (c->counter = counter_find_kind(set->counter, set->field[field])) == COUNTER_UNDECLARED)
+        c->counter = counter_find_kind(rule.counter, set->field[field]);
     map_add(&set->all, hash64(topic) + field, c);
     set->item_count += COURSE_ITEMS;
     return c;
@@ -84,7 +91,7 @@ course_drop(struct courses *set, struct course *c)
     mem_free(c->hold);
     mem_free(c->runs.at);
     mem_free(c->step);
-    *c = (struct course){.stale_after_ms = c->stale_after_ms};
+    *c = (struct course){.stale_after_ms = c->stale_after_ms, .counter = c->counter};
 }
 
 void
@@ -144,12 +151,37 @@ sort_course(struct courses *set, struct course *c)
     set->item_count += count_items(c);
 }
 
-/* Returns the times in which the last value of a hold is valid, given the next reading. */
-static struct span
-find_held_times(const struct course *c, const struct hold *h, int64_t next_ms)
+struct span
+course_held_times(const struct course *c, const struct hold *h, int64_t next_ms)
 {
     int64_t longest_ms = isnan(h->last) ? 0 : c->stale_after_ms > 0 ? c->stale_after_ms : FAR_MS;
     return (struct span){h->at.last_ms, time_min(next_ms, h->at.last_ms + longest_ms)};
+}
+
+static void
+note_gap(struct hold *h, int64_t gap_ms, double value)
+{
+    if (gap_ms > h->longest_ms && value != 0) {
+        h->longest_ms    = (uint32_t)gap_ms;
+        h->longest_value = value;
+    }
+}
+
+/* A net meter needs only the first and the last reading between two cuts. */
+static void
+join_net_runs(struct courses *set, struct meter_runs *list)
+{
+    uint32_t kept = list->count > 0;
+    for (uint32_t i = 1; i < list->count; i++) {
+        struct meter_run *to = &list->at[kept - 1], *run = &list->at[i];
+        if (run->device != to->device || run->at.last_ms >= find_cut(set, to->at.first_ms)) {
+            list->at[kept++] = *run;
+        } else {
+            to->at.last_ms = run->at.last_ms;
+            to->last       = run->last;
+        }
+    }
+    list->count = kept;
 }
 
 static void
@@ -166,14 +198,22 @@ join_if_long(struct courses *set, struct course *c)
             *++to = *h;
             continue;
         }
-        int64_t held_ms = find_held_times(c, to, h->at.first_ms).until - to->at.last_ms;
+        int64_t held_ms = course_held_times(c, to, h->at.first_ms).until - to->at.last_ms;
         to->area += h->area + (held_ms > 0 ? to->last * (double)held_ms : 0);
         to->covered_ms += h->covered_ms + held_ms;
+        to->gap_count += h->gap_count + 1;
+        note_gap(to, held_ms, to->last);
+        note_gap(to, h->longest_ms, h->longest_value);
         to->at.last_ms = h->at.last_ms;
         to->last       = h->last;
     }
     c->hold_count = (uint32_t)(to + 1 - c->hold);
-    meter_join(&c->runs, STEP_RUNS_MAX, find_cut, set);
+    if (c->counter == COUNTER_NET)
+        join_net_runs(set, &c->runs);
+    else if (c->counter == COUNTER_UNDECLARED)
+        meter_join(&c->runs, false, STEP_RUNS_MAX, find_cut, set);
+    else
+        meter_join(&c->runs, true, DECLARED_RUNS_MAX, find_cut, set);
     c->joined_count = count_items(c);
     set->item_count += count_items(c);
 }
@@ -197,7 +237,7 @@ add_hold(struct courses *set, struct course *c, struct hold h)
     h.at.serial              = next_serial(set);
     c->hold[c->hold_count++] = h;
     c->oldest_ms             = time_min(c->oldest_ms, h.at.last_ms);
-    if (h.last > 0 && h.at.last_ms < set->range.from)
+    if ((c->counter == COUNTER_NET ? fabs(h.last) : h.last) > 0 && h.at.last_ms < set->range.from)
         c->shown_ms = time_max(c->shown_ms, h.at.last_ms);
     c->has_start |=
         c->oldest_ms < (set->wants_increase ? c->shown_ms - METER_MARGIN_MS : set->range.from);
@@ -209,7 +249,8 @@ add_run(struct courses *set, struct course *c, struct meter_run run)
 {
     uint32_t count = c->runs.count;
     run.at.serial  = next_serial(set);
-    if (set->wants_increase && !isnan(run.first))
+    run.device     = set->device;
+    if (set->wants_increase && (c->counter == COUNTER_NET ? fabs(run.first) > 0 : run.first >= 0))
         meter_append(&c->runs, &run);
     set->item_count += c->runs.count - count;
 }
@@ -231,6 +272,50 @@ course_hour_times(const struct figures *hour)
                                              : hour->values.last_ms + 1};
 }
 
+/* The runs of a row lack negative readings, so they only stand in for a 0 at one of its ends. */
+static void
+add_net_hour(struct courses *set, struct course *c, const struct figures *hour)
+{
+    struct meter_run whole = meter_run_of(hour->first_ms, hour->first);
+    if (hour->first != 0 && hour->values.last != 0) {
+        whole.at.last_ms = hour->values.last_ms;
+        whole.last       = hour->values.last;
+        add_run(set, c, whole);
+        return;
+    }
+    add_run(set, c, whole);
+    for (uint32_t i = 0; i < hour->runs.count; i++) {
+        const struct meter_run *run = &hour->runs.at[i];
+        add_run(set, c, meter_run_of(run->at.first_ms, run->first));
+        add_run(set, c, meter_run_of(run->at.last_ms, run->last));
+    }
+    add_run(set, c, meter_run_of(hour->values.last_ms, hour->values.last));
+}
+
+/* In a troubled hour, the default rule may have taken dropouts for restarts.  So a restarting
+ * counter trusts the restarts within a run only if the hour looks like a sawtooth, with small steps
+ * and a mean near half of its peak.  Otherwise it gets the run's first, highest and last value. */
+static void
+add_restarting_run(struct courses *set, struct course *c, const struct figures *hour,
+                   struct meter_run run)
+{
+    const struct summary *values = &hour->values;
+    double                peaks = counter_find_hidden_peaks(&run), top = values->max;
+    /* The pace leaves out the largest steps, which the mean step of a short run reveals. */
+    double steps = (double)(values->count - 1) * (double)(run.at.last_ms - run.at.first_ms + 1) /
+                   (double)(values->last_ms - hour->first_ms + 1);
+    run.pace = fmax(run.pace, fmin(run.rise / fmax(steps, 1), 3 * run.pace));
+    if (top > fmax(peaks, run.last)) /* a spike, or a part of another run */
+        top = fmax(run.first, run.last);
+    if (peaks == 0 || (run.pace <= top * 0.3 && summary_mean(values) <= top * 2 / 3)) {
+        add_run(set, c, run);
+        return;
+    }
+    add_run(set, c,
+            (struct meter_run){run.at, run.first, top, top - run.first, .pace = top - run.first});
+    add_run(set, c, meter_run_of(run.at.last_ms, run.last));
+}
+
 void
 course_add_hour(struct courses *set, struct course *c, const struct figures *hour)
 {
@@ -239,9 +324,15 @@ course_add_hour(struct courses *set, struct course *c, const struct figures *hou
              (struct hold){{times.from, times.until - 1, 0},
                            hour->has_ended ? NAN : hour->values.last,
                            hour->area,
-                           hour->covered_ms});
-    for (uint32_t i = 0; i < hour->runs.count; i++)
-        add_run(set, c, hour->runs.at[i]);
+                           hour->covered_ms,
+                           .gap_count = (uint32_t)hour->values.count - 1});
+    if (c->counter == COUNTER_NET)
+        add_net_hour(set, c, hour);
+    for (uint32_t i = 0; c->counter != COUNTER_NET && i < hour->runs.count; i++)
+        if (c->counter == COUNTER_RESTARTING)
+            add_restarting_run(set, c, hour, hour->runs.at[i]);
+        else
+            add_run(set, c, hour->runs.at[i]);
     c->is_approximate |=
         span_meets(times, set->range) &&
         (!courses_fit(set, times) || hour->stale_ms != figures_stale_ms(c->stale_after_ms));
@@ -253,9 +344,9 @@ course_add_row(struct courses *set, struct course *c, int64_t from_ms, const str
 {
     const struct stretch at = {values->count > 1 ? from_ms : values->last_ms, values->last_ms, 0};
     int64_t              covered_ms = at.last_ms - at.first_ms;
-    add_hold(
-        set, c,
-        (struct hold){at, values->last, summary_mean(values) * (double)covered_ms, covered_ms});
+    add_hold(set, c,
+             (struct hold){at, values->last, summary_mean(values) * (double)covered_ms, covered_ms,
+                           .gap_count = (uint32_t)values->count - 1});
     add_run(set, c, meter_run_of(at.last_ms, values->last));
     c->is_approximate |= span_meets((struct span){at.first_ms, at.last_ms + 1}, set->range);
     join_if_long(set, c);
@@ -281,7 +372,7 @@ find_folded_times(const struct courses *set, const struct course *c)
     for (uint32_t i = 0; i < c->hold_count && c->hold[i].at.first_ms < set->range.until; i++) {
         const struct hold *h       = &c->hold[i];
         int64_t            next_ms = i + 1 < c->hold_count ? h[1].at.first_ms : set->now_ms;
-        int64_t end_ms = time_max(find_held_times(c, h, next_ms).until, h->at.last_ms + 1);
+        int64_t end_ms = time_max(course_held_times(c, h, next_ms).until, h->at.last_ms + 1);
         if (end_ms > set->range.from && (!isnan(h->last) || h->covered_ms > 0))
             times.from = time_min(times.from, h->at.first_ms);
         times.until = time_max(times.until, h->at.last_ms + 1);
@@ -310,7 +401,8 @@ spread(struct pass *p, struct span times, struct step_figures all)
         double  covered_ms = rint((double)all.covered_ms * share);
         p->step->area += covered_ms > 0 ? all.area / (double)all.covered_ms * covered_ms : 0;
         p->step->covered_ms += (int64_t)covered_ms;
-        p->step->increase += all.increase * share;
+        if (all.increase != 0)
+            p->step->increase = meter_add(p->step->increase, all.increase * share);
         rest.from = end_ms;
     }
 }
@@ -321,7 +413,7 @@ fold_holds(const struct course *c, struct pass p)
     for (uint32_t i = 0; i < c->hold_count; i++) {
         const struct hold *h = &c->hold[i];
         const struct span  held =
-            find_held_times(c, h, i + 1 < c->hold_count ? h[1].at.first_ms : p.times.until);
+            course_held_times(c, h, i + 1 < c->hold_count ? h[1].at.first_ms : p.times.until);
         int64_t held_ms = held.until - held.from;
         spread(&p, (struct span){h->at.first_ms, h->at.last_ms},
                (struct step_figures){.covered_ms = h->covered_ms, .area = h->area});
@@ -330,22 +422,74 @@ fold_holds(const struct course *c, struct pass p)
     }
 }
 
+/* While two devices report side by side, the first one counts, until it is silent for a day. */
 static void
-fold_runs(struct course *c, struct pass p)
+drop_overlaps(struct courses *set, struct meter_runs *list)
 {
-    struct meter_verdict *verdict = meter_judge(&c->runs);
-    for (uint32_t i = 0; i < c->runs.count; i++) {
-        const struct meter_run *run = &c->runs.at[i];
-        if (verdict[i].change == CHANGE_DETOUR)
-            continue;
-        spread(&p, span_around(run->at.first_ms, 1),
-               (struct step_figures){.increase = verdict[i].increase});
-        spread(&p, (struct span){run->at.first_ms, run->at.last_ms + 1},
-               (struct step_figures){.increase = verdict[i].run_increase});
-        if (span_has(p.times, run->at.first_ms))
-            c->leap_count += run->leap_count + (verdict[i].change == CHANGE_LEAP);
+    struct meter_run *run  = list->at;
+    uint32_t          kept = 0;
+    for (uint32_t i = 0, next; i < list->count; i = next) {
+        next = i + 1;
+        for (uint32_t k = next; k < list->count && run[k].at.first_ms - run[i].at.last_ms <= DAY_MS;
+             k++)
+            if (run[k].device == run[i].device) {
+                next = k;
+                break;
+            }
+        run[kept++] = run[i];
     }
-    mem_free(verdict);
+    set->item_count -= list->count - kept;
+    list->count = kept;
+}
+
+/* Judges each device alone, so that nothing counts between two.  Returns the number of leaps. */
+static uint32_t
+fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
+{
+    uint32_t leap_count = 0;
+    for (uint32_t end = 0; end < all->count;) {
+        struct meter_runs own = {.at = all->at + end};
+        for (; end < all->count && all->at[end].device == own.at->device; end++)
+            own.count++;
+        struct meter_verdict *verdict =
+            kind == COUNTER_UNDECLARED ? meter_judge(&own) : counter_judge(&own, kind);
+        for (uint32_t i = 0; i < own.count; i++) {
+            const struct meter_run *run = &own.at[i];
+            if (verdict[i].change == CHANGE_DETOUR)
+                continue;
+            spread(&p, span_around(run->at.first_ms, 1),
+                   (struct step_figures){.increase = verdict[i].increase});
+            spread(&p, (struct span){run->at.first_ms, run->at.last_ms + 1},
+                   (struct step_figures){.increase = verdict[i].run_increase});
+            if (span_has(p.times, run->at.first_ms))
+                leap_count += (kind == COUNTER_UNDECLARED ? run->leap_count : 0) +
+                              (verdict[i].change == CHANGE_LEAP);
+        }
+        mem_free(verdict);
+    }
+    return leap_count;
+}
+
+/* A net meter may be below 0, where only the holds have its readings. */
+static void
+fold_likely_kind(struct course *c, struct span times)
+{
+    struct meter_runs   all   = {0};
+    struct step_figures whole = {0};
+    for (uint32_t i = 0, k = 0; i < c->runs.count || k < c->hold_count;) {
+        if (i < c->runs.count &&
+            (k == c->hold_count || c->runs.at[i].at.first_ms <= c->hold[k].at.last_ms)) {
+            meter_append(&all, &c->runs.at[i++]);
+        } else if (c->hold[k++].last < 0) {
+            struct meter_run run = meter_run_of(c->hold[k - 1].at.last_ms, c->hold[k - 1].last);
+            run.device           = all.count > 0 ? all.at[all.count - 1].device : 0;
+            meter_append(&all, &run);
+        }
+    }
+    c->likely_counter = counter_infer_kind(&all);
+    (void)fold_runs(&all, c->likely_counter, (struct pass){&whole, &whole, times});
+    c->likely_increase = whole.increase;
+    mem_free(all.at);
 }
 
 bool
@@ -367,13 +511,25 @@ course_fold(struct courses *set, struct course *c, uint32_t steps_max)
     if (c->step_count == 0)
         return true;
     struct pass pass = {c->step, c->step + c->step_count - 1, times};
-    fold_runs(c, pass);
+    drop_overlaps(set, &c->runs);
+    c->leap_count = fold_runs(&c->runs, c->counter, pass);
+    if (set->wants_increase && c->counter == COUNTER_UNDECLARED)
+        fold_likely_kind(c, times);
     pass.times.until = time_min(times.until, set->now_ms);
     fold_holds(c, pass);
     for (uint32_t i = 0; i < c->step_count; i++) {
         c->whole.area += c->step[i].area;
         c->whole.covered_ms += c->step[i].covered_ms;
-        c->whole.increase += c->step[i].increase;
+        c->whole.increase = meter_add(c->whole.increase, c->step[i].increase);
     }
     return true;
+}
+
+double
+course_round_figure(double value)
+{
+    if (fabs(value) < 1e-9 || fabs(value) >= 1e12)
+        return value;
+    double scale = pow(10, FIGURE_DIGITS - ceil(log10(fabs(value))));
+    return rint(value * scale) / scale;
 }

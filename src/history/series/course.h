@@ -3,7 +3,8 @@
  * A washing machine reports every few seconds while it runs, and hardly ever while it is off.  The
  * mean of its readings is therefore many times its average power.  Here a value *holds* until the
  * next reading, until a text ends it, or until it is stale, and weighs as much as that time.
- * meter.h has the rule for the increase, which counts at the time of the reading that shows it.
+ * meter.h and counter.h have the rules for the increase, which counts at the time of the reading
+ * that shows it.  doubts.h says which figures deserve a warning.
  *
  * Both figures depend on the order of time, but rows, blocks and the log arrive in any order.  So a
  * *course* collects what is known of one series, and is sorted and folded at the end.  To bound its
@@ -13,6 +14,7 @@
 #define SERIES_COURSE_H
 
 #include "base/map.h"
+#include "history/series/counter.h"
 #include "history/series/figures.h"
 #include "history/series/grid.h"
 #include "history/decode/reading.h"
@@ -31,6 +33,10 @@ struct hold {
     struct stretch at;
     double         last, area; /* the former is NAN for a text */
     int64_t        covered_ms;
+    uint32_t       gap_count; /* the gaps between its readings */
+    /* The longest gap with a value other than 0 that joining has hidden, and that value. */
+    uint32_t longest_ms;
+    double   longest_value;
 };
 
 struct course {
@@ -41,6 +47,8 @@ struct course {
     int64_t    oldest_ms;
     int64_t    shown_ms; /* of the last reading above 0 before the range, or -FAR_MS */
 
+    enum counter_kind counter;
+
     struct hold      *hold;
     uint32_t          hold_count, hold_cap, joined_count; /* the items after the last joining */
     struct meter_runs runs;
@@ -49,6 +57,8 @@ struct course {
     struct step_figures *step, whole;
     uint32_t             step_count, leap_count;
     bool                 is_approximate;
+    enum counter_kind likely_counter; /* inferred if an increase is wanted, and none is declared */
+    double            likely_increase;
 };
 
 /* Zero it, and set the first group of members. */
@@ -58,9 +68,12 @@ struct courses {
     int64_t                     now_ms; /* no value holds beyond it */
     bool                        wants_increase;
     const struct reading_rules *rules;
+    const struct str           *field;   /* the name for each index; NULL if no kind is declared */
+    struct str                  counter; /* the request's declaration, which wins over the rules */
 
     struct map all;
     bool       is_backward; /* the next readings come newest first */
+    uint16_t   device;      /* of the next readings: see struct rename_effect */
     int64_t    serial;
     size_t     item_count;
 };
@@ -97,8 +110,13 @@ void course_add_row(struct courses *set, struct course *c, int64_t from_ms,
 void course_add_all(struct courses *set, struct course *to, const struct course *from);
 void course_drop(struct courses *set, struct course *c);
 
+/* Returns the times in which the last value of a hold is valid, given the next reading. */
+struct span course_held_times(const struct course *c, const struct hold *h, int64_t next_ms);
+
 /* Computes the figures.  There are no steps if the series has no value in the range.  Returns false
  * if there would be more than `steps_max`. */
 bool course_fold(struct courses *set, struct course *c, uint32_t steps_max);
+/* Hides the rounding errors of a long sum, so that a constant 21.3 has the average 21.3. */
+double course_round_figure(double value);
 
 #endif

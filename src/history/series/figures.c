@@ -26,10 +26,10 @@ figures_add(struct figures *f, int64_t ms, const struct reading *r)
     }
     summary_merge(&f->values, &one);
     if (runs->count == WAITING_RUNS_MAX)
-        meter_join(runs, WAITING_RUNS_MAX / 4, NULL, NULL);
+        meter_join(runs, false, WAITING_RUNS_MAX / 4, NULL, NULL);
     if (runs->count > 0 && runs->at[runs->count - 1].last == one.last) {
         runs->at[runs->count - 1].at.last_ms = ms;
-    } else {
+    } else if (one.last >= 0) {
         const struct meter_run run = meter_run_of(ms, one.last);
         meter_append(runs, &run);
     }
@@ -102,7 +102,7 @@ has_usual_edges(const struct meter_run *r)
 void
 figures_pack_runs(struct figures *f, struct buf *out)
 {
-    meter_join(&f->runs, ROW_RUNS_MAX, NULL, NULL);
+    meter_join(&f->runs, false, ROW_RUNS_MAX, NULL, NULL);
     for (uint32_t i = 0; i < f->runs.count; i++) {
         const struct meter_run *r = &f->runs.at[i];
         unsigned parts = r->at.first_ms != f->first_ms || r->first != f->first ? HAS_FIRST : 0;

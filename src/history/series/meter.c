@@ -57,9 +57,8 @@ smaller(double a, double b)
     return a < b ? a : b;
 }
 
-/* Adds without the error of binary fractions, by which 1500.2 - 1500.1 is 0.10000000000013642. */
-static double
-add_decimals(double a, double b)
+double
+meter_add(double a, double b)
 {
     double rounded = rint((a + b) * 1e6) / 1e6;
     return fabs(rounded - (a + b)) <= 4e-16 * larger(fabs(a), fabs(b)) ? rounded : a + b;
@@ -251,7 +250,7 @@ measure_days(const struct trial *t, struct buf *days)
         for (; i < t->count && t->run[i].at.first_ms < (h.day + 1) * DAY_MS; i++) {
             const struct meter_run *run = &t->run[i];
             if (!t->is_suspect[i] && change_to(t, i) > 0)
-                note_rise(&h, add_decimals(run->first, -run[-1].last));
+                note_rise(&h, meter_add(run->first, -run[-1].last));
             if (h.digit > DIGIT_MIN)
                 h.digit = smaller(h.digit,
                                   smaller(find_last_digit(run->first), find_last_digit(run->pace)));
@@ -374,7 +373,7 @@ static void
 judge_change(const struct trial *t, const struct habit *h, const struct meter_run *before,
              uint32_t index, struct meter_verdict *v)
 {
-    double value = t->run[index].first, change = add_decimals(value, -before->last);
+    double value = t->run[index].first, change = meter_add(value, -before->last);
     double counted = value < before->last / 2 ? value : change, gain = larger(counted, 0);
     double rise = larger(change, 0), fall = larger(-counted, 0);
     bool   is_ordinary =
@@ -440,15 +439,15 @@ measure_noise(const struct trial *t, struct habit *day, struct meter_verdict *ve
         }
         if (v->small_fall > 0) {
             first          = second;
-            first_advance  = add_decimals(second_advance, -v->small_fall);
+            first_advance  = meter_add(second_advance, -v->small_fall);
             second         = v;
             second_advance = -v->small_fall;
         }
         if (run->noise > 0) /* it has further falls, so the next one is not in a row with these */
             first = second = NULL;
         if (second) {
-            first_advance  = add_decimals(first_advance, v->gain + run->rise);
-            second_advance = add_decimals(second_advance, v->gain + run->rise);
+            first_advance  = meter_add(first_advance, v->gain + run->rise);
+            second_advance = meter_add(second_advance, v->gain + run->rise);
         }
         day->noise = larger(day->noise, larger(v->noise, run->noise));
     }
@@ -483,8 +482,8 @@ repay_debts(double *debt, int count, double rise)
     for (int i = 0; i < count && rise > 0; i++) {
         double paid = smaller(debt[i], rise);
         if (paid > 0) {
-            debt[i] = add_decimals(debt[i], -paid);
-            rise    = add_decimals(rise, -paid);
+            debt[i] = meter_add(debt[i], -paid);
+            rise    = meter_add(rise, -paid);
         }
     }
     return rise;
@@ -546,8 +545,6 @@ meter_judge(const struct meter_runs *list)
 void
 meter_append(struct meter_runs *list, const struct meter_run *run)
 {
-    if (run->first < 0)
-        return;
     if (list->count == list->cap) {
         list->cap += list->cap / 2 + 8;
         list->at = mem_resize(list->at, list->cap * sizeof *list->at);
@@ -561,12 +558,12 @@ enum joining { JOIN_ORDINARY, JOIN_OVER_DETOURS, JOIN_ALL };
 static void
 append_run(struct meter_run *to, const struct meter_verdict *v, const struct meter_run *run)
 {
-    double debt    = add_decimals(to->debt, v->debt);
-    double rise    = repay_debts(&debt, 1, add_decimals(v->gain, run->rise));
+    double debt    = meter_add(to->debt, v->debt);
+    double rise    = repay_debts(&debt, 1, meter_add(v->gain, run->rise));
     to->at.last_ms = run->at.last_ms;
     to->last       = run->last;
-    to->rise       = add_decimals(to->rise, rise);
-    to->debt       = add_decimals(debt, run->debt);
+    to->rise       = meter_add(to->rise, rise);
+    to->debt       = meter_add(debt, run->debt);
     to->pace       = larger(to->pace, larger(v->pace, run->pace));
     to->noise      = larger(to->noise, larger(v->noise, run->noise));
     to->leap_count += run->leap_count + (v->change == CHANGE_LEAP);
@@ -600,18 +597,44 @@ join_runs(const struct meter_run *run, const struct meter_verdict *verdict, uint
     return kept;
 }
 
+static bool
+has_only_risen(const struct meter_run *run)
+{
+    return run->leap_count == 0 && fabs(run->first + run->rise - run->last) <= run->last / 1e9;
+}
+
+/* Keeps apart each fall, the rise before it, and the hours in which the meter may come back. */
+static void
+protect_falls(const struct meter_runs *list, struct meter_verdict *verdict)
+{
+    int64_t fell_ms = -FAR_MS;
+    for (uint32_t i = 1; i < list->count; i++) {
+        const struct meter_run *run = &list->at[i];
+        bool falls = run->first < run[-1].last || !has_only_risen(run - 1) || !has_only_risen(run);
+        bool is_new_hour = run->at.first_ms / HOUR_MS != run[-1].at.last_ms / HOUR_MS;
+        bool is_near     = (is_new_hour && run[-1].at.last_ms - fell_ms <= BRIEF_MS) ||
+                       (i + 1 < list->count && run[1].first < run->last);
+        fell_ms = falls ? run->at.first_ms : fell_ms;
+        if (verdict[i].change == CHANGE_ORDINARY && (falls || is_near))
+            verdict[i].change = CHANGE_LARGE;
+    }
+}
+
 void
-meter_join(struct meter_runs *list, uint32_t runs_max, meter_cut *cut, void *ctx)
+meter_join(struct meter_runs *list, bool keeps_falls, uint32_t runs_max, meter_cut *cut, void *ctx)
 {
     if (list->count < 2)
         return;
     struct meter_verdict *verdict = meter_judge(list);
     struct meter_run     *run     = list->at;
     uint32_t              kept    = 0;
+    if (keeps_falls)
+        protect_falls(list, verdict);
     for (uint32_t first = 0, end; first < list->count; first = end) {
         int64_t      until_ms = cut ? cut(ctx, run[first].at.first_ms) : FAR_MS;
         enum joining how      = JOIN_ORDINARY;
-        for (end = first + 1; end < list->count && run[end].at.last_ms < until_ms;)
+        for (end = first + 1; end < list->count && run[end].at.last_ms < until_ms &&
+                              run[end].device == run[first].device;)
             end++;
         while (join_runs(run + first, verdict + first, end - first, how, NULL) > runs_max)
             how++;

@@ -1,4 +1,5 @@
 /* meter.h - decides how much a meter has counted, although some of its readings are wrong.
+ * counter.h has the rules for a meter whose kind is declared.
  *
  * A rise counts.  A fall to less than half is a restart from 0, and a *small fall* is a correction,
  * from which counting goes on.  Negative readings are ignored.  The exceptions are:
@@ -49,6 +50,7 @@ struct meter_run {
     double             noise;      /* the size of the noise that the run's own falls show, or 0 */
     double             debt;       /* the part of these falls that the meter has not made up for */
     uint32_t           leap_count;
+    uint16_t           device; /* tells apart the meters that renames have put into one series */
     struct meter_edges edges;
 };
 
@@ -79,21 +81,25 @@ struct meter_verdict {
 static inline struct meter_run
 meter_run_of(int64_t ms, double value)
 {
-    return (struct meter_run){{ms, ms, 0}, value, value, 0, 0, 0, 0, 0, {0, 0, false}};
+    return (struct meter_run){{ms, ms, 0}, value, value, 0, 0, 0, 0, 0, 0, {0, 0, false}};
 }
 
-/* Leaves out a negative reading. */
+/* Adds without the error of binary fractions, by which 1500.2 - 1500.1 is 0.10000000000013642. */
+double meter_add(double a, double b);
+
 void meter_append(struct meter_runs *list, const struct meter_run *run);
 
-/* The next two functions need a list in the order of time. */
+/* The next two functions need a list in the order of time, without negative readings. */
 
 /* Returns a verdict for each run.  The caller frees them. */
 struct meter_verdict *meter_judge(const struct meter_runs *list);
 /* Returns the time before which a run that begins at `ms` has to end. */
 typedef int64_t meter_cut(void *ctx, int64_t ms);
-/* Joins the runs between two cuts where the change is ordinary, and no lone small fall.  If more
- * than `runs_max` remain, as with a series that is not a meter, the verdicts on them become final.
- * `cut` may be NULL. */
-void meter_join(struct meter_runs *list, uint32_t runs_max, meter_cut *cut, void *ctx);
+/* Joins the runs of one device between two cuts where the change is ordinary, and no lone small
+ * fall.  `keeps_falls` leaves all falls and their surroundings to another rule.  If more than
+ * `runs_max` remain, as with a series that is not a meter, the verdicts on them become final. `cut`
+ * may be NULL. */
+void meter_join(struct meter_runs *list, bool keeps_falls, uint32_t runs_max, meter_cut *cut,
+                void *ctx);
 
 #endif

@@ -257,6 +257,7 @@ query_figures_begin(struct query_part *p, struct kept_topic *t)
         c->course                = courses_open(set->courses, p->claim->topic, field);
         c->course->has_start     = true;
         c->found.stale_after_ms  = c->course->stale_after_ms;
+        c->found.counter         = c->course->counter;
         rows_flush_series(p->st, s);
         read_rows(p, c);
         for (int i = 0; i < HOURS_A_DAY; i++)

@@ -115,6 +115,8 @@ list_rule(struct lister *l, const struct topic_rule *rule, int line)
         add_entry(l, STR("time-field"), str_of(rule->time_field));
     if (rule->time_zone[0] != '\0')
         add_entry(l, STR("time-zone"), str_of(rule->time_zone));
+    if (rule->counter[0] != '\0')
+        add_entry(l, STR("counter"), str_of(rule->counter));
     if (rule->stale_after_s > 0) {
         config_time_text(rule->stale_after_s * UINT64_C(1000), &l->value);
         add_value(l, "stale-after");

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "core/topics/filter.h"
+#include "core/types/types_counter.h"
 #include "core/types/types_expiry.h"
 #include "io/zone.h"
 
@@ -75,6 +76,10 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
     } else if (str_eq_nocase(str_of(name), STR("stale-after"))) {
         if (!expiry_read(text, &t->rule[number].stale_after_s))
             return "it " EXPIRY_TIMES;
+    } else if (str_eq_nocase(str_of(name), STR("counter"))) {
+        if (!counter_declaration_is_valid(text))
+            return "it " COUNTER_FORMS;
+        snprintf(t->rule[number].counter, COUNTER_TEXT_BYTES, "%.*s", STR_ARG(text));
     } else if (str_eq_nocase(str_of(name), STR("sender"))) {
         if (!text_to_flag(text, &t->rule[number].has_sender))
             return "it must be yes or no";
@@ -82,7 +87,7 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
         t->has_senders |= t->rule[number].has_sender;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
         return "the settings of a topic are store, keep, retention and expire, and statistics, "
-               "time-field, time-zone, stale-after and sender";
+               "time-field, time-zone, stale-after, counter and sender";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }

@@ -47,7 +47,7 @@ def find_reason(name, values, old, new):
         return "the same value twice is no mistake"
     if values[0] == "%31" and old[0] == 400:
         return "every number is percent-decoded"
-    if name in ("import", "alarm_dead", "alarm_after") and old[0] == 200:
+    if name in ("import", "alarm_dead", "alarm_after", "counter") and old[0] == 200:
         return "0.4.0 does not know the parameter"
     if name in ("final", "grace") and new[0] == 400:
         return "0.4.0 does not know this parameter of work groups"

@@ -1,0 +1,17 @@
+/* doubts.h - finds the figures that rest on a guess, and names the setting that would settle it.
+ *
+ * An increase is doubtful if no kind of counter is declared, and the kind that the readings look
+ * like gives another total.  An average or integral is doubtful if the topic has no `stale-after`,
+ * and a value was held far beyond the series' usual pace, as after a logger has died at 400 W.
+ * In both cases, more than 1 % of the figure must be at stake.  A doubt changes no figure. */
+#ifndef SERIES_DOUBTS_H
+#define SERIES_DOUBTS_H
+
+#include "history/series/course.h"
+
+/* These two need a folded course.  The first returns the likely kind, or COUNTER_UNDECLARED if the
+ * increase is not in doubt.  The second returns the longest doubtful hold, or 0. */
+enum counter_kind doubts_find_counter(const struct course *c);
+int64_t           doubts_find_held_ms(const struct courses *set, const struct course *c);
+
+#endif
