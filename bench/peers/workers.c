@@ -138,13 +138,13 @@ join(struct worker *w, unsigned number)
 static void
 hearsay_make(struct worker *w)
 {
-    add_text(w, "{\"type\":\"group\",\"group\":\"work\",\"topic\":\"bench\"}\n");
+    add_text(w, "{\"type\":\"group\",\"group\":\"jobs\",\"topic\":\"bench\"}\n");
 }
 
 static void
 hearsay_take(struct worker *w)
 {
-    add_text(w, "{\"type\":\"take\",\"group\":\"work\",\"limit\":100}\n");
+    add_text(w, "{\"type\":\"take\",\"group\":\"jobs\",\"limit\":100}\n");
 }
 
 static long
@@ -156,7 +156,7 @@ hearsay_read(struct worker *w, const char *line)
         return strtol(line + sizeof settled - 1, NULL, 10);
     if (!strstr(line, "\"type\":\"taken\""))
         load_die(line);
-    const char *begin = "{\"type\":\"done\",\"group\":\"work\",\"id\":[\"";
+    const char *begin = "{\"type\":\"done\",\"group\":\"jobs\",\"id\":[\"";
     for (at = line; (at = strstr(at, id)); begin = ",\"") {
         at += sizeof id - 1;
         add_text(w, begin);
@@ -177,7 +177,7 @@ static void
 http_take(struct worker *w)
 {
     use_server(w, w->turn + 1);
-    add_text(w, "POST /groups/work/take?limit=100" HTTP_HEAD);
+    add_text(w, "POST /groups/jobs/take?limit=100" HTTP_HEAD);
 }
 
 static long
@@ -197,7 +197,7 @@ http_read(struct worker *w, const char *line)
     if (!at)
         return 0;
     use_server(w, w->turn + 1);
-    add_text(w, "POST /groups/work/done?lease_token=");
+    add_text(w, "POST /groups/jobs/done?lease_token=");
     add(w, at + sizeof token - 1, 16);
     for (const char *begin = "&id="; (line = strstr(line, id)); begin = ",") {
         line += sizeof id - 1;
@@ -214,14 +214,14 @@ http_read(struct worker *w, const char *line)
 static void
 redis_make(struct worker *w)
 {
-    add_text(w, "XGROUP CREATE bench work 0 MKSTREAM\r\n");
+    add_text(w, "XGROUP CREATE bench jobs 0 MKSTREAM\r\n");
 }
 
 static void
 redis_take(struct worker *w)
 {
     char ask[100];
-    snprintf(ask, sizeof ask, "XREADGROUP GROUP work w%u COUNT 100 BLOCK 0 STREAMS bench >\r\n",
+    snprintf(ask, sizeof ask, "XREADGROUP GROUP jobs w%u COUNT 100 BLOCK 0 STREAMS bench >\r\n",
              w->number);
     add_text(w, ask);
 }
@@ -244,7 +244,7 @@ redis_read(struct worker *w, const char *line)
     } else if (w->is_size_next) {
         w->is_size_next = false;
         w->left         = LINES * strtol(line + 1, NULL, 10);
-        add_text(w, "XACK bench work");
+        add_text(w, "XACK bench jobs");
     } else if (*line == ':') {
         return strtol(line + 1, NULL, 10);
     } else if (*line == '-') {
@@ -266,7 +266,7 @@ jetstream_make(struct worker *w)
              "\"retention\":\"workqueue\",\"num_replicas\":%u}",
              port_count);
     static const char consumer[] =
-        "{\"stream_name\":\"BENCH\",\"config\":{\"durable_name\":\"work\",\"ack_policy\":"
+        "{\"stream_name\":\"BENCH\",\"config\":{\"durable_name\":\"jobs\",\"ack_policy\":"
         "\"explicit\",\"max_ack_pending\":100000}}";
     char ask[1000];
     snprintf(ask, sizeof ask,
@@ -276,7 +276,7 @@ jetstream_make(struct worker *w)
     add_text(w, ask);
     flush(w);
     expect(w, 2); /* a server may handle two requests in any order */
-    snprintf(ask, sizeof ask, "PUB $JS.API.CONSUMER.DURABLE.CREATE.BENCH.work made %zu\r\n%s\r\n",
+    snprintf(ask, sizeof ask, "PUB $JS.API.CONSUMER.DURABLE.CREATE.BENCH.jobs made %zu\r\n%s\r\n",
              sizeof consumer - 1, consumer);
     add_text(w, ask);
 }
@@ -290,7 +290,7 @@ jetstream_take(struct worker *w)
         add_text(w, ask);
     }
     snprintf(ask, sizeof ask,
-             "PUB $JS.API.CONSUMER.MSG.NEXT.BENCH.work w%u 13\r\n{\"batch\":100}\r\n", w->number);
+             "PUB $JS.API.CONSUMER.MSG.NEXT.BENCH.jobs w%u 13\r\n{\"batch\":100}\r\n", w->number);
     add_text(w, ask);
     w->has_asked = true;
     w->left      = BATCH;
