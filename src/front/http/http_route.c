@@ -7,6 +7,7 @@
  * forbids /cluster can therefore not be bypassed with another spelling of that path. */
 #include "front/http/http.h"
 
+#include "front/group_request.h"
 #include "front/http/http_options.h"
 #include "front/render.h"
 #include "front/http/openapi/api.h"
@@ -43,13 +44,27 @@ path_fits(const char *pattern, struct str path, struct str *param)
     return fixed == p.n ? str_eq(path, p) : str_starts(path, str_cut(p, 0, fixed));
 }
 
+/* The pattern "/groups/{name}" also matches the calls of a group, which take only POST. */
+static bool
+route_fits(const struct http_route *r, struct str path, struct str *param)
+{
+    if (!path_fits(r->path, path, param))
+        return false;
+    if (r->method == METHOD_POST || !str_starts(path, STR("/groups/")))
+        return true;
+    struct str verb = *param;
+    str_take_until(&verb, '/');
+    return !group_request_is_change_verb(verb) && !group_request_is_settle_verb(verb) &&
+           !str_eq(verb, STR("take")) && !str_eq(verb, STR("retry-dead"));
+}
+
 static const struct http_route *
 find_route(const struct conn *c, enum http_method method, struct str path, struct str *param)
 {
     const struct route_table *t;
     for (size_t i = 0; (t = http_route_table(c, i)); i++)
         for (const struct http_route *r = t->routes; r->path; r++)
-            if (r->method == method && path_fits(r->path, path, param))
+            if (r->method == method && route_fits(r, path, param))
                 return r;
     return NULL;
 }
@@ -89,7 +104,7 @@ find_allowed(const struct conn *c, struct str path, struct buf *allowed)
     for (size_t i = 0; (t = http_route_table(c, i)); i++)
         for (const struct http_route *r = t->routes; r->path; r++) {
             unsigned bit = 1u << r->method;
-            if (added & bit || !(any || path_fits(r->path, path, &param)))
+            if (added & bit || !(any || route_fits(r, path, &param)))
                 continue;
             added |= bit;
             render(allowed, str_of(method_text(r->method)));

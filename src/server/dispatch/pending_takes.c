@@ -172,6 +172,16 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
         count_down_take(take, 1);
 }
 
+/* Returns true if the topic is that of a dead letter of this group, or of a letter made of one. */
+static bool
+has_died_in(const struct group *g, struct str topic)
+{
+    while (str_eq(str_take_until(&topic, '/'), STR("$dead")))
+        if (str_eq(str_take_until(&topic, '/'), group_name(g)))
+            return true;
+    return false;
+}
+
 /* The dead letter and the record that marks the message as done are published in the same turn.
  * They go into one batch, or else the batch with the dead letter comes first. An engine without
  * batches might store only the record, so the reader first waits for the dead letter there. */
@@ -184,6 +194,10 @@ move_to_dead_letters(struct server *s, struct reader *r, const struct granted_ms
         return;
     if (entry_is_gone(e, s->wall)) {
         settle_message(s, r, w->mark, GROUP_GONE);
+        return;
+    }
+    if (has_died_in(g, e->topic)) { /* a group for $dead/# would feed itself for ever */
+        settle_message(s, r, w->mark, GROUP_DONE);
         return;
     }
     enum err err = dispatch_publish_dead_letter(s, group_name(g), group_generation(g), e,

@@ -643,6 +643,38 @@ SCENARIO(a_wrong_clock_at_the_start_loses_no_job)
     takes(A, "two");
 }
 
+/* Groups that fail on dead letters would make new ones of their own, or each other's, for ever. */
+SCENARIO(a_message_dies_only_once_in_each_group)
+{
+    start_cluster(1);
+    make_group("&attempts=1");
+    expect_http(200, A, "POST /groups/x?topic=$dead/%23&attempts=1&lease=100ms", "");
+    expect_http(200, A, "POST /groups/y?topic=$dead/%23&attempts=1&lease=100ms", "");
+    add_job(A, "one");
+    expect_http(200, A, result("fail", takes(A, "one")), "");
+    for (int i = 0; i < 5; i++) { /* the letters of g, x, y, x after y, and y after x */
+        expect_http(200, A, "POST /groups/x/take?wait=5", "");
+        expect_http(200, A, "POST /groups/y/take?wait=5", "");
+    }
+    expect_http(204, A, "POST /groups/x/take?wait=5", "");
+    struct request *figures = expect_http(200, A, "GET /groups/y", "");
+    expect_text(member_of(figures, "backlog"), "0");
+    expect_text(member_of(figures, "dead"), "2");
+    expect_text(member_of(figures, "removed"), "0");
+}
+
+/* A forgotten -X POST would be answered with "no such group". */
+SCENARIO(a_call_of_a_group_takes_only_post)
+{
+    start_cluster(1);
+    make_group("");
+    expect_http(405, A, "GET /groups/g/pause", "");
+    expect_http(405, A, "GET /groups/g/take", "");
+    expect_http(405, A, "DELETE /groups/g/done", "");
+    expect_http(404, A, "GET /groups/g/nothing", "");
+    expect_http(404, A, "GET /groups/pause", "");
+}
+
 /* A clock that is set during a restart looks like a long downtime, in which a lease has ended. */
 SCENARIO(a_set_clock_gives_no_job_to_a_second_worker)
 {
