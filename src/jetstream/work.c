@@ -192,7 +192,9 @@ estimate_retention(const struct server *s, struct mark m, uint64_t lsn, uint64_t
     uint64_t          by_age  = l && l->age_ms_max > 0 ? 100 * age_ms / l->age_ms_max : 0;
     uint64_t          by_size = 0;
     (void)lsn;
-    if (l && l->bytes_max > 0 && m.seq >= l->first && m.seq <= l->head)
+    if (l && m.seq < l->first) /* the job is gone, and the next one may be first in the log */
+        m.seq = l->first;
+    if (l && l->bytes_max > 0 && m.seq <= l->head)
         by_size = 100 * l->bytes / l->bytes_max * (l->head + 1 - m.seq) / (l->head + 1 - l->first);
     return by_age > by_size ? by_age : by_size;
 }

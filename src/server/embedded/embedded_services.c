@@ -116,7 +116,9 @@ estimate_retention(const struct server *s, struct mark m, uint64_t lsn, uint64_t
     uint64_t by_age         = s->config->retention > 0 ? 100 * age_ms / s->config->retention : 0;
     uint64_t by_size        = 0;
     (void)m;
-    if (lsn != 0 && lsn >= j->lsn_first && lsn <= j->lsn)
+    if (lsn != 0 && lsn < j->lsn_first) /* the job is gone, and the next one may be first */
+        lsn = j->lsn_first;
+    if (lsn != 0 && lsn <= j->lsn)
         by_size = s->embedded->log_percent * (j->lsn + 1 - lsn) / (j->lsn + 1 - j->lsn_first);
     return by_age > by_size ? by_age : by_size;
 }
