@@ -444,6 +444,9 @@ on_retired(struct broker *b, uint32_t i, const struct frame *f)
         if (find_retired_head(&b->journal, had[k].stream) > had[k].seq)
             had[missed_count++] = had[k];
     sessions_on_missed(&b->sessions, &b->journal, had, missed_count);
+    for (uint32_t k = 0; k < missed_count; k++)
+        journal_pass_retired(&b->journal, had[k].stream);
+    stamp_merge(&b->clock, b->journal.stamp);
     if (b->journal.retirements > before)
         sessions_told_retired(&b->sessions, &b->journal);
 }

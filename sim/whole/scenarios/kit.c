@@ -229,6 +229,13 @@ body_of(struct request *r)
 }
 
 const char *
+cursor_header_of(struct request *r)
+{
+    caller_await(&r->caller);
+    return r->caller.cursor;
+}
+
+const char *
 member_of(struct request *r, const char *path)
 {
     caller_await(&r->caller);

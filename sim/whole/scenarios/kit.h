@@ -192,6 +192,8 @@ void hang_up(struct request *r);
  * "" if there is none. */
 const char *body_of(struct request *r);
 const char *member_of(struct request *r, const char *path);
+/* Waits for the answer, and returns its header Hearsay-Cursor. */
+const char *cursor_header_of(struct request *r);
 
 /* ---- for the macros above ---- */
 

@@ -643,7 +643,8 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
         *entry        = (struct entry){.mark = {m.stream, 1}, .gap_to = m.seq, .lamport = stamp};
         entry->origin = st ? st->origin : (struct str){0};
         entry->gap_expired = r && r->head == m.seq ? r->expired : 0;
-        if (take_gap(s, entry, stamp))
+        /* A cursor with this stamp could hide the other gaps. */
+        if (take_gap(s, entry, s->gone.count == 0 ? stamp : 0))
             return true;
     }
     return false;

@@ -78,6 +78,40 @@ retired_save_heads(const struct intake *in)
         in->g->revivals_saved = j->revivals;
 }
 
+/* Returns true if this broker seems to be new in its cluster: all of its messages have the same
+ * origin, which may be this broker itself. */
+static bool
+is_joiner(const struct journal *j)
+{
+    const struct vector *v     = &j->visible;
+    const struct stream *first = v->count > 0 ? journal_find(j, v->at[0].stream) : NULL;
+    for (uint32_t i = 1; i < v->count; i++)
+        if (!str_eq(journal_find(j, v->at[i].stream)->origin, first->origin))
+            return false;
+    return true;
+}
+
+/* A cursor without a retired stream has seen it if the cursor's stamp has reached the stream's.
+ * But this broker has issued cursors without the missed messages, perhaps with later stamps.  So
+ * the stream gets a stamp above all of those, as if its last message arrived now.  A new broker
+ * lacks every retired stream, but its readers began after their end, and have missed nothing. */
+static uint64_t
+find_stamp_for_missed(const struct journal *j)
+{
+    return j->lsn_first == 1 && is_joiner(j) ? 0 : j->stamp + (j->stamp < STAMP_MAX);
+}
+
+/* Drops a stream of which only an announcement has come.  The disk would never retire it, so no
+ * reader would get its gap. */
+static struct stream *
+find_unless_empty(struct journal *j, uint64_t stream)
+{
+    struct stream *s = journal_find(j, stream);
+    if (s && s->held == 0 && s->waived == 0 && !s->live && !s->frozen && stream_shown(s) == 0)
+        journal_drop(j, s);
+    return journal_find(j, stream);
+}
+
 /* A broker with a longer retention than the sender's, or with none, does not retire the listed
  * streams.  Such a broker only checks whether the sender may keep messages that are missing. */
 void
@@ -88,15 +122,18 @@ gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
             set_lacks_retired(in->g);
         return;
     }
-    struct ended_list *news = blob_new(sizeof *news + retired->count * sizeof(struct ended));
+    struct ended_list *news  = blob_new(sizeof *news + retired->count * sizeof(struct ended));
+    uint64_t           stamp = find_stamp_for_missed(in->j);
     for (uint32_t i = 0; i < retired->count; i++) {
-        const struct retired *r     = &retired->at[i];
-        struct stream        *s     = journal_find(in->j, r->id);
-        uint64_t              shown = s ? stream_shown(s) : 0;
-        if (!journal_told_retired(in->j, r, shown))
+        struct retired r     = retired->at[i];
+        struct stream *s     = find_unless_empty(in->j, r.id);
+        uint64_t       shown = s ? stream_shown(s) : 0;
+        if (!s && r.stamp < stamp)
+            r.stamp = stamp;
+        if (!journal_told_retired(in->j, &r, shown))
             continue;
-        add_unless_expired(news, r, s, retired->quiet_ms);
-        if (!s || s->held < r->head) {
+        add_unless_expired(news, &r, s, retired->quiet_ms);
+        if (!s || s->held < r.head) {
             set_lacks_retired(in->g);
             in->g->missed_streams++;
         }
@@ -157,19 +194,6 @@ retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t
 }
 
 /* ---- messages that peers keep of retired streams ---- */
-
-/* Returns true if this broker seems to be new in its cluster: all of its messages have the same
- * origin, which may be this broker itself. */
-static bool
-is_joiner(const struct journal *j)
-{
-    const struct vector *v     = &j->visible;
-    const struct stream *first = v->count > 0 ? journal_find(j, v->at[0].stream) : NULL;
-    for (uint32_t i = 1; i < v->count; i++)
-        if (!str_eq(journal_find(j, v->at[i].stream)->origin, first->origin))
-            return false;
-    return true;
-}
 
 bool
 retired_pick(struct gossip *g, const struct journal *j, uint32_t *link)

@@ -327,6 +327,44 @@ a_broker_without_retention_pulls_only_what_it_has_missed(void **state)
     close_desk(&d);
 }
 
+/* Broken when no reader gets a gap for a stream that was announced, and has retired unfetched. */
+static void
+a_stream_that_was_only_announced_becomes_a_gap(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct entry e;
+    open_linked(&d, RETIRE_MS);
+    get_all_heads(&d, 0, S, 5);
+    get_all_heads(&d, 0, 0, 0);
+    get_retired(&d, RETIRE_MS, (struct retired){.id = S, .head = 5, .stamp = 9});
+    assert_int_equal(first_of(&d, 0, &e), ERR_OK);
+    assert_int_equal(e.gap_to, 5);
+    close_desk(&d);
+}
+
+/* Broken when a reader that reconnects after the first of two gaps does not get the second. */
+static void
+the_cursor_of_one_gap_does_not_hide_the_next(void **state)
+{
+    (void)state;
+    const struct retired at[] = {{.id = S, .head = 1, .stamp = 9},
+                                 {.id = S + 2, .head = 1, .stamp = 9}};
+    struct desk          d;
+    struct entry         e;
+    struct vector        cursor = {0};
+    uint64_t             stamp;
+    open_linked(&d, RETIRE_MS);
+    assert_int_equal(first_of(&d, 0, &e), ERR_MORE);
+    uint64_t session = d.last.session;
+    get(&d, 0, &(struct frame){.kind = FRAME_RETIRED, .retired = {RETIRE_MS, at, 2}});
+    assert_int_equal(broker_pull(d.b, session, &e), ERR_OK);
+    assert_true(broker_cursor(d.b, session, &cursor, &stamp));
+    assert_true(cursor.count == 1 && stamp < 9);
+    vector_fini(&cursor);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -339,6 +377,8 @@ main(void)
         cmocka_unit_test(a_full_disk_forgets_nothing_while_it_runs),
         cmocka_unit_test(what_a_peer_lists_no_more_is_not_lacked),
         cmocka_unit_test(a_broker_without_retention_pulls_only_what_it_has_missed),
+        cmocka_unit_test(a_stream_that_was_only_announced_becomes_a_gap),
+        cmocka_unit_test(the_cursor_of_one_gap_does_not_hide_the_next),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -847,6 +847,16 @@ journal_told_retired(struct journal *j, const struct retired *told, uint64_t sho
 }
 
 void
+journal_pass_retired(struct journal *j, uint64_t stream)
+{
+    const struct retired *r = journal_retired(j, stream);
+    if (r && r->stamp > j->stamp)
+        j->stamp = r->stamp;
+    if (r && r->stamp > j->durable_stamp)
+        j->durable_stamp = r->stamp;
+}
+
+void
 journal_recover_ended(struct journal *j, const struct recovered *was)
 {
     for (uint32_t i = 0; was && i < was->ended_count; i++) {
@@ -854,6 +864,7 @@ journal_recover_ended(struct journal *j, const struct recovered *was)
         const struct retired r = {.id = e->stream, .head = e->head, .stamp = e->stamp};
         if (j->retire_ms > 0 && e->quiet_ms >= j->retire_ms)
             (void)journal_told_retired(j, &r, 0);
+        journal_pass_retired(j, e->stream);
     }
 }
 

@@ -103,8 +103,7 @@ struct stream *journal_stream(struct journal *j, uint64_t stream);
 /* A stream of this process.  NULL as above. */
 struct stream *journal_mint(struct journal *j, uint64_t stream, struct str origin);
 
-/* A stream of this process that never reached a disk: nobody knows it, so it goes.  Kept
- * when something waits for it all the same. */
+/* Forgets a stream of which nothing has reached the disk, unless something waits for it. */
 void journal_drop(struct journal *j, struct stream *s);
 
 /* NULL: it is not retired. */
@@ -188,6 +187,9 @@ bool journal_may_be_retired(const struct journal *j, const struct stream *s);
  * broker accepts no more of its messages, and retention removes the stored ones.  Returns true if
  * this broker has learnt that the stream has ended, or has ended later than it thought. */
 bool journal_told_retired(struct journal *j, const struct retired *r, uint64_t shown);
+/* If the stream is retired, raises the stamps of both ends to its stamp, as a stored gap would.
+ * Cursors that are issued at an end then cover the stream. */
+void journal_pass_retired(struct journal *j, uint64_t stream);
 /* What peers told an earlier process; not what was quiet for less than retire_ms of now. */
 void journal_recover_ended(struct journal *j, const struct recovered *was);
 /* A member has this message.  If its stream was retired before it, here or at a peer, the stream is

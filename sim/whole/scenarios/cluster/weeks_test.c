@@ -296,4 +296,98 @@ SCENARIO(a_reader_gets_a_gap_for_a_whole_stream_that_retired_behind_a_cut)
     miss_end_of_stream(false);
 }
 
+/* Polls without publishing, and moves the cursor.  Returns the first gap as "FROM-TO", or "". */
+static const char *
+poll_gap(uint32_t broker, const char **cursor)
+{
+    struct request *r = http_begin(broker, text_of("GET /topics/t?from=%s&wait=0", *cursor), "");
+    *cursor           = cursor_header_of(r);
+    if (status_of(r) == 204 || strstr(body_of(r), "\"gaps\":[]"))
+        return "";
+    return text_of("%s-%s", member_of(r, "gaps.0.from"), member_of(r, "gaps.0.to"));
+}
+
+/* The reader has a later stamp than the missed message, and is away when B learns of it.  B would
+ * take the stream for read, or report the gap at each poll, or to readers that began later. */
+static void
+return_after_end_of_stream(bool has_met_stream, bool restarts)
+{
+    start_unequal("2d");
+    net_isolate(1u << B);
+    if (!has_met_stream) {
+        stop_broker(A);
+        start_broker(A);
+    }
+    struct request *missed = expect_http(201, A, "POST /topics/t", "missed");
+    const char     *seq = member_of(missed, "id") + 17, *informed = member_of(missed, "cursor");
+    pass_days(8);
+    stop_broker(B);
+    start_broker(B);
+    const char *away = member_of(read_from(B, "earliest"), "cursor");
+    net_heal_all();
+    await_cluster();
+    world_run_for(5000);
+    const char *later = "latest", *twin = away;
+    expect_text(poll_gap(B, &later), "");
+    expect_text(poll_gap(B, &twin), text_of("%s-%s", seq, seq));
+    if (restarts) {
+        machine_kill(B);
+        start_broker(B);
+        await_cluster();
+    }
+    expect_text(poll_gap(B, &away), text_of("%s-%s", seq, seq));
+    for (uint32_t i = 0; i < 3; i++) {
+        uint32_t broker = i == 1 ? A : B;
+        expect_text(poll_gap(broker, &away), "");
+        expect_text(poll_gap(broker, &twin), "");
+        expect_text(poll_gap(broker, &later), "");
+        expect_text(poll_gap(broker, &informed), "");
+    }
+}
+
+SCENARIO(a_returning_reader_gets_one_gap_for_the_end_of_a_retired_stream)
+{
+    return_after_end_of_stream(true, false);
+}
+
+SCENARIO(a_returning_reader_gets_one_gap_for_a_whole_retired_stream_after_a_crash)
+{
+    return_after_end_of_stream(false, true);
+}
+
+/* A new broker lacks all retired streams, and would report them to each reader that moves there. */
+SCENARIO(a_new_broker_reports_no_gap_for_streams_that_retired_before_it)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_broker(A);
+    expect_http(201, A, "POST /topics/t", "old");
+    pass_days(8);
+    const char *cursor = member_of(read_from(A, "earliest"), "cursor");
+    net_isolate(1u << B);
+    start_broker(B);
+    for (int i = 0; i < 20; i++)
+        hang_up(expect_http(201, B, "POST /topics/u", "raises the stamp"));
+    net_heal_all();
+    await_cluster();
+    world_run_for(5000);
+    expect_text(poll_gap(B, &cursor), "");
+}
+
+/* A group has no gaps.  Its figures would hide a job that was lost on the other side. */
+SCENARIO(a_group_counts_a_job_whose_stream_retired_behind_a_cut)
+{
+    start_unequal("2d");
+    expect_http(200, A, "POST /groups/g?topic=job", "");
+    net_isolate(1u << B);
+    expect_http(201, A, "POST /topics/job", "missed");
+    world_run_for(30000);
+    pass_days(8);
+    pass_days(8);
+    net_heal_all();
+    await_cluster();
+    world_run_for(15000);
+    expect_text(member_of(expect_http(200, B, "GET /groups/g", ""), "removed"), "1");
+}
+
 SCENARIOS_MAIN
