@@ -127,6 +127,33 @@ decode_message(struct decoder *d, const struct entry *e, const struct reading_ru
     return s;
 }
 
+static void
+add_plain_field(void *decoder, struct str path, struct str text)
+{
+    struct decoder *d = decoder;
+    uint8_t         room[READING_TEXT_BYTES_MAX];
+    if (d->readings.n >= DECODED_READINGS_MAX * sizeof(struct reading) ||
+        (d->fields.wants && !d->fields.wants(d->fields.ctx, path)))
+        return;
+    struct reading r = {.field = path.n > 0 ? arena_copy(&d->texts, path) : STR("")};
+    if (!body_field_parse(text, &r.number)) {
+        r.kind = decode_value(path, text, room).kind == READING_END ? READING_END : READING_TEXT;
+        r.text = STR("");
+    }
+    buf_append(&d->readings, (struct str){(const uint8_t *)&r, sizeof r});
+}
+
+struct sample
+decode_plain_message(struct decoder *d, const struct entry *e)
+{
+    buf_reset(&d->readings);
+    arena_reset(&d->texts);
+    size_t bytes = body_fields_visit(e->body, add_plain_field, d) ? d->readings.n : 0;
+    return (struct sample){e->wall.ms, .id = e->mark,
+                           .count   = (uint32_t)(bytes / sizeof(struct reading)),
+                           .reading = (struct reading *)(void *)d->readings.p};
+}
+
 void
 decoder_fini(struct decoder *d)
 {

@@ -24,6 +24,9 @@ struct decoder {
  * message's time must be in SPAN_ALL. */
 struct sample decode_message(struct decoder *d, const struct entry *e,
                              const struct reading_rule *rule);
+/* Does the same for a broker without statistics, which knows only the values of body_fields.h and
+ * the time of the message.  A word becomes an empty text. */
+struct sample decode_plain_message(struct decoder *d, const struct entry *e);
 /* Does the same for the text of one field.  A text of the result lies in `room`. */
 struct reading decode_value(struct str field, struct str text,
                             uint8_t room[READING_TEXT_BYTES_MAX]);

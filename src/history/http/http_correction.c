@@ -50,11 +50,11 @@ clear_tally(void *tally)
 }
 
 static void
-tally_sample(void *tally, struct str topic, const struct sample *s,
+tally_sample(void *tally, const struct feed *feed, const struct sample *s,
              const struct reading *const *readings)
 {
     struct tally *t = tally;
-    (void)topic;
+    (void)feed;
     if (!readings[0])
         return;
     t->first_ms = time_min(t->first_ms, s->ms);
@@ -67,10 +67,10 @@ tally_sample(void *tally, struct str topic, const struct sample *s,
 }
 
 static void
-tally_sum(void *tally, struct str topic, const struct series_sum *sum)
+tally_sum(void *tally, const struct feed *feed, const struct series_sum *sum)
 {
     struct tally *t = tally;
-    (void)topic;
+    (void)feed;
     if (sum->kind != SUM_EXACT)
         t->bare_times = span_hull(t->bare_times, sum->times);
     if (sum->values.count == 0)
@@ -87,47 +87,49 @@ has_a_reading(void *tally, struct str topic)
     return ((const struct tally *)tally)->first_ms < FAR_MS;
 }
 
-static void
-prepare_tally(struct correction_read *r)
-{
-    struct series_set *set       = &r->set;
-    bool               is_wanted = set->need != NEEDS_ALL;
-    clear_tally(&r->tally);
-    set->single_kinds = is_wanted ? KIND_TEXT | KIND_END : 0;
-    set->on_sample    = is_wanted ? tally_sample : NULL;
-    set->on_sum       = is_wanted ? tally_sum : NULL;
-    set->has_enough   = set->need == NEEDS_MESSAGES ? has_a_reading : NULL;
-    set->on_clear     = clear_tally;
-    set->ctx          = &r->tally;
-}
-
 static bool
 add_message(struct range_visitor *v, const struct entry *e)
 {
-    return series_add(&((struct correction_read *)v)->set, e);
+    return source_add(((struct correction_read *)v)->source, e);
+}
+
+static bool
+finish_read(struct range_visitor *v)
+{
+    return source_finish(((struct correction_read *)v)->source);
 }
 
 bool
 http_correction_read(struct conn *c, struct correction_read *r, struct str topic, struct span times,
                      int64_t step_count)
 {
-    struct series_set *set = &r->set;
-    series_clear(set);
-    prepare_tally(r);
-    if (!set->rules && (set->rules = server_reading_rules(conn_server(c))))
-        blob_keep(set->rules);
-    set->range       = times;
-    set->grid        = (struct grid){.step_ms   = (times.until - times.from - 1) / step_count + 1,
-                                     .offset_ms = times.from};
-    r->visitor.visit = add_message;
-    const struct range range = {.filter       = &topic,
-                                .filter_count = 1,
-                                .since        = {times.from},
-                                .until        = {times.until},
-                                .brief_bytes  = READING_BODY_BYTES_MAX,
-                                .source       = series_source(set->rules != NULL),
-                                .source_ctx   = set};
+    struct series_query *q = &r->query;
+    if (!q->rules && (q->rules = server_reading_rules(conn_server(c))))
+        blob_keep(q->rules);
+    q->filter       = topic;
+    q->field        = r->field;
+    q->range        = times;
+    q->grid         = (struct grid){.step_ms   = (times.until - times.from - 1) / step_count + 1,
+                                    .offset_ms = times.from};
+    q->single_kinds = q->need == NEEDS_ALL ? 0 : KIND_TEXT | KIND_END;
+    source_free(r->source);
+    chart_begin(&r->chart, q, NULL);
+    clear_tally(&r->tally);
+    r->tallying =
+        (struct series_fold){&r->tally, tally_sample, tally_sum, .on_clear = clear_tally,
+                             .has_enough = q->need == NEEDS_MESSAGES ? has_a_reading : NULL};
+    r->source  = source_new(q, q->need == NEEDS_ALL ? &r->chart.fold : &r->tallying);
+    r->visitor = (struct range_visitor){add_message, finish_read, r->visitor.done, NULL};
+    const struct range range = source_range(r->source);
     return http_range_continue(c, &range, &r->visitor);
+}
+
+void
+http_correction_fini(struct correction_read *r)
+{
+    source_free(r->source);
+    chart_clear(&r->chart);
+    blob_drop(r->query.rules);
 }
 
 enum err
@@ -140,11 +142,11 @@ http_correction_spell(struct conn *c, struct correction_read *r, struct str topi
         s->exists[s->read_count - 1] =
             r->tally.first_ms < FAR_MS ||
             renames_find(server_renames(conn_server(c)),
-                         (struct series_name){.topic = topic, .field = r->set.field[0]});
+                         (struct series_name){.topic = topic, .field = r->field[0]});
     if (s->read_count < 2) {
-        r->set.need        = NEEDS_MESSAGES;
-        r->set.field[0]    = s->read_count++ == 0 ? *field : s->spaced;
-        r->set.field_count = 1;
+        r->query.need        = NEEDS_MESSAGES;
+        r->field[0]          = s->read_count++ == 0 ? *field : s->spaced;
+        r->query.field_count = 1;
         return http_correction_read(c, r, topic, (struct span){TIME_MS_MIN, TIME_MS_MAX}, 1)
                    ? ERR_MORE
                    : ERR_REFUSED;
@@ -184,11 +186,11 @@ on_removed(struct conn *c, const struct delete_result *result)
 static void
 render_found(struct buf *out, const struct removal *r)
 {
-    const struct series_set *set   = &r->read.set;
-    const struct tally      *t     = &r->read.tally;
-    const struct summary     all   = t->numbers;
-    const struct span        asked = {r->request.since.ms, r->request.before.ms};
-    char                     since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    const struct series_query *q     = &r->read.query;
+    const struct tally        *t     = &r->read.tally;
+    const struct summary       all   = t->numbers;
+    const struct span          asked = {r->request.since.ms, r->request.before.ms};
+    char                       since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
     wall_text(r->request.since, since);
     wall_text(r->request.before, until);
     buf_sayf(out, "{%s\"since\":\"%s\",\"until\":\"%s\",\"readings\":%llu,",
@@ -196,7 +198,7 @@ render_found(struct buf *out, const struct removal *r)
              (unsigned long long)all.count + t->text_count);
     if (t->text_count > 0)
         buf_sayf(out, "\"texts\":%llu,", (unsigned long long)t->text_count);
-    if (!span_includes(asked, span_hull(set->range, t->bare_times)))
+    if (!span_includes(asked, span_hull(q->range, t->bare_times)))
         render(out, STR("\"approximate\":true,"));
     if (all.count > 0) {
         render(out, STR("\"min\":"));
@@ -205,9 +207,9 @@ render_found(struct buf *out, const struct removal *r)
         decimal_write_exact(out, all.max);
         render(out, STR(","));
     }
-    if (set->need != NEEDS_ALL)
+    if (q->need != NEEDS_ALL)
         return;
-    series_write_fields(set, out);
+    series_write_fields(&r->read.chart, out);
     render(out, STR(","));
 }
 
@@ -216,14 +218,14 @@ render_found(struct buf *out, const struct removal *r)
 static bool
 continue_removal(struct conn *c, struct removal *r)
 {
-    struct series_set  *set        = &r->read.set;
-    const struct tally *t          = &r->read.tally;
-    const struct span   whole_rows = {span_hull(set->range, t->bare_times).from, set->range.until};
-    if (whole_rows.from < set->range.from)
+    struct series_query *q          = &r->read.query;
+    const struct tally  *t          = &r->read.tally;
+    const struct span    whole_rows = {span_hull(q->range, t->bare_times).from, q->range.until};
+    if (whole_rows.from < q->range.from)
         return http_correction_read(c, &r->read, r->request.filter, whole_rows, 1);
-    if (t->first_ms == FAR_MS && set->need != NEEDS_ALL) {
-        set->need = NEEDS_ALL;
-        return http_correction_read(c, &r->read, r->request.filter, set->range, 1);
+    if (t->first_ms == FAR_MS && q->need != NEEDS_ALL) {
+        q->need = NEEDS_ALL;
+        return http_correction_read(c, &r->read, r->request.filter, q->range, 1);
     }
     /* Other brokers may have more readings, so the removal is stored even if none is found. */
     struct http_conn *h = conn_state(c);
@@ -243,9 +245,9 @@ begin_removal(struct conn *c, struct removal *r)
         http_correction_spell(c, &r->read, r->request.filter, &r->request.field, &r->spelling);
     if (e != ERR_OK)
         return e == ERR_MORE;
-    r->read.set.field[0]    = r->request.field;
-    r->read.set.field_count = 1;
-    r->read.set.need        = NEEDS_POINTS;
+    r->read.field[0]          = r->request.field;
+    r->read.query.field_count = 1;
+    r->read.query.need        = NEEDS_POINTS;
     return http_correction_read(c, &r->read, r->request.filter,
                                 (struct span){r->request.since.ms, r->request.before.ms}, 1);
 }
@@ -257,7 +259,7 @@ on_counted(struct range_visitor *v, struct conn *c, const struct range_result *r
     if (http_range_end(c, result) && http_correction_admit(c) &&
         (r->spelling.spaced.p ? begin_removal : continue_removal)(c, r))
         return;
-    series_fini(&r->read.set);
+    http_correction_fini(&r->read);
     mem_free(r);
 }
 
@@ -313,7 +315,7 @@ http_remove_readings(struct conn *c, struct http_conn *h, const struct http_ask 
     bool            is_valid = read_removal(c, ask, r) && http_correction_admit(c);
     r->read.visitor.done     = on_counted;
     if (!is_valid || !begin_removal(c, r)) {
-        series_fini(&r->read.set);
+        http_correction_fini(&r->read);
         mem_free(r);
     }
     return ERR_OK;

@@ -3,27 +3,32 @@
 #define FRONT_HTTP_HTTP_CORRECTION_H
 
 #include "front/http/http_range.h"
-#include "history/series/series.h"
+#include "history/series/chart.h"
 
 struct tally {
     struct summary numbers;
     uint64_t       text_count;
-    int64_t        first_ms; /* FAR_MS without readings; exact only with NEEDS_MESSAGES */
-    struct span
-        bare_times; /* of the rows that the read could not divide (history/series/split_row.h) */
+    int64_t        first_ms;   /* FAR_MS without readings; exact only with NEEDS_MESSAGES */
+    struct span    bare_times; /* of the rows that the read could not divide */
 };
 
-/* A read of one topic, as charts show it.  The caller zeroes the struct, sets visitor.done and the
- * set's fields, and ends with series_fini().  The set's `need` chooses the result:
+/* A read of one topic, as charts show it.  The caller zeroes the struct, and sets visitor.done, the
+ * fields, and their number in the query.  The query's `need` chooses the result:
  *
- *     NEEDS_ALL        the set's points, or else the names of the topic's fields
+ *     NEEDS_ALL        the chart's points, or else the names of the topic's fields
  *     NEEDS_POINTS     the tally of one field
  *     NEEDS_MESSAGES   the time of that field's first reading, in the tally */
 struct correction_read {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
-    struct series_set    set;
+    struct str           field[SERIES_NAMED_FIELDS_MAX];
+    struct series_query  query;
+    struct source       *source;
+    struct chart         chart;
+    struct series_fold   tallying;
     struct tally         tally;
 };
+
+void http_correction_fini(struct correction_read *r);
 
 /* These requests ignore no parameter, because a misspelt dry-run must not remove anything. */
 #define CORRECTION_USAGE                                                                           \
@@ -55,7 +60,7 @@ enum err http_correction_spell(struct conn *c, struct correction_read *r, struct
 bool http_correction_admit(struct conn *c);
 /* Parses the value of a time parameter. */
 bool http_correction_parse_time(struct conn *c, struct str text, struct wall *time);
-/* Empties the set, and begins to fill it with at most this many steps. */
+/* Drops the last result, and begins a read with at most this many steps. */
 bool http_correction_read(struct conn *c, struct correction_read *r, struct str topic,
                           struct span times, int64_t step_count);
 

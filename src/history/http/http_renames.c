@@ -122,34 +122,33 @@ check_rename(struct conn *c, const struct rename *r)
 static bool
 search_new_name(struct conn *c, struct rename_request *r)
 {
-    struct series_set *set = &r->read.set;
+    struct series_query *q = &r->read.query;
     r->phase               = SEARCHING_NEW;
-    set->need              = NEEDS_MESSAGES;
-    set->merges_fields     = !r->rename.to.field.p;
-    set->field[0]          = r->rename.to.field;
-    set->field_count       = 1;
+    q->need                = NEEDS_MESSAGES;
+    q->match               = r->rename.to.field.p ? MATCH_PATH : MATCH_ANY;
+    r->read.field[0]       = r->rename.to.field;
+    q->field_count         = 1;
     return http_correction_read(c, &r->read, r->rename.to.topic,
                                 (struct span){0, time_max(r->rename.until_ms, 1)}, 1);
 }
 
-/* Reads two steps that meet at the rename's time.  A set names the fields of a topic only while it
- * finds no value, so NAMING_OLD asks for a newline as the path. */
+/* Reads two steps that meet at the rename's time.  A chart names the fields of a topic only while
+ * it finds no value, so NAMING_OLD asks for a newline as the path. */
 static bool
 read_old_name(struct conn *c, struct rename_request *r)
 {
-    struct series_set       *set  = &r->read.set;
+    struct series_query     *q    = &r->read.query;
     const struct series_name name = r->rename.from;
     const int64_t            ms = r->rename.until_ms, reach_ms = FAR_MS - time_max(ms, -ms);
     uint8_t                 *text  = r->fields;
-    uint32_t                 count = set->named_field_count;
-    r->phase      = name.field.p || r->phase == NAMING_OLD ? COUNTING_OLD : NAMING_OLD;
-    set->field[0] = name.field.p ? name.field : STR("\n");
+    uint32_t                 count = r->read.chart.named_field_count;
+    r->phase         = name.field.p || r->phase == NAMING_OLD ? COUNTING_OLD : NAMING_OLD;
+    r->read.field[0] = name.field.p ? name.field : STR("\n");
     for (uint32_t i = 0; i < count; i++)
-        set->field[i] = str_copy(&text, set->named_field[i].name);
-    series_clear(set);
-    set->need          = NEEDS_ALL;
-    set->merges_fields = false;
-    set->field_count   = count > 0 ? count : 1;
+        r->read.field[i] = str_copy(&text, r->read.chart.named_field[i].name);
+    q->need        = NEEDS_ALL;
+    q->match       = MATCH_PATH;
+    q->field_count = count > 0 ? count : 1;
     return http_correction_read(c, &r->read, name.topic,
                                 (struct span){ms - reach_ms, ms + reach_ms}, 2);
 }
@@ -157,11 +156,11 @@ read_old_name(struct conn *c, struct rename_request *r)
 static void
 finish_rename(struct conn *c, const struct rename_request *r)
 {
-    const struct series_set *set      = &r->read.set;
-    struct http_conn        *h        = conn_state(c);
-    unsigned long long       count[2] = {0}; /* before the time, and from then on */
-    for (uint32_t i = 0; set->topic_count > 0 && i < set->field_count; i++) {
-        const struct series_points *points = &set->topic->field[i].points;
+    const struct chart *chart    = &r->read.chart;
+    struct http_conn   *h        = conn_state(c);
+    unsigned long long  count[2] = {0}; /* before the time, and from then on */
+    for (uint32_t i = 0; chart->topic_count > 0 && i < chart->field_count; i++) {
+        const struct series_points *points = &chart->topic->field[i];
         for (uint32_t k = 0; k < points->count; k++)
             count[points->at[k].start_ms >= r->rename.until_ms] += points->at[k].values.count;
     }
@@ -203,7 +202,7 @@ continue_rename(struct conn *c, struct rename_request *r)
 static void
 free_request(struct rename_request *r)
 {
-    series_fini(&r->read.set);
+    http_correction_fini(&r->read);
     mem_free(r);
 }
 

@@ -1,5 +1,4 @@
-/* http_series.c - GET /series/{filter}: reads the request, and answers with a series
- * (history/series/series.h). */
+/* http_series.c - GET /series/{filter}: reads the request, and answers with a chart. */
 #include "front/http/http_range.h"
 
 #include "base/blob.h"
@@ -11,6 +10,7 @@
 #include "history/http/series_figures.h"
 #include "history/http/series_text.h"
 #include "front/render.h"
+#include "history/server/query_budget.h"
 #include "history/server/series_source.h"
 #include "history/server/statistics.h"
 #include "history/http/routes.h"
@@ -27,20 +27,21 @@ enum {
 
 struct series_request {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
+    struct query_ticket  ticket;
     struct wall          since, until;
-    uint8_t              field[2 * SERIES_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
-    struct str           spaced[SERIES_FIELDS_MAX]; /* the other spellings of the fields */
-    struct series_set    set;
-    struct series_writer writer, first_writer; /* the latter has written nothing */
-    struct range         first_range;
-    struct buf           body;
+    struct buf           filter, counter;
+    uint8_t              field_text[2 * SERIES_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+    struct str field[SERIES_FIELDS_MAX], spaced[SERIES_FIELDS_MAX]; /* two spellings of each */
+    struct series_query  query;
+    struct series_writer first_writer; /* which has written nothing */
+    bool                 is_early, has_figures;
 
-    struct range           range;   /* of the current read, or of the next one */
+    struct source         *source; /* of the chart or the search, while that is being read */
+    struct series_fold     search;
+    struct chart           chart;
     struct series_figures *figures; /* NULL if none is wanted */
-    bool                   is_last_read;
-    struct str             filter;
-    struct buf             filter_text, cursor; /* the latter is that of the first read */
-    struct buf             counter;
+    struct series_writer   writer;
+    struct buf             body, cursor; /* the latter is that of the first read */
     uint64_t               unreadable;
 };
 
@@ -77,8 +78,7 @@ static bool
 add_message(struct range_visitor *v, const struct entry *e)
 {
     struct series_request *r = (struct series_request *)v;
-    return r->figures && r->figures->read != FIGURES_NONE ? series_figures_visit(r->figures, e)
-                                                          : series_add(&r->set, e);
+    return r->source ? source_add(r->source, e) : series_figures_visit(r->figures, e);
 }
 
 static bool
@@ -95,43 +95,54 @@ write_points(struct series_request *r)
         wall_text(r->since, since);
         wall_text(r->until, until);
         buf_sayf(&r->body, "{\"since\":\"%s\",\"until\":\"%s\",\"step_ms\":%lld,", since, until,
-                 (long long)r->set.grid.step_ms);
+                 (long long)r->query.grid.step_ms);
     }
-    return r->set.outcome != SERIES_OK || series_write(&r->writer, &r->set, &r->body);
+    size_t bytes =
+        r->chart.fold.bytes + r->body.cap + (r->figures ? courses_bytes(&r->figures->courses) : 0);
+    r->chart.fold.is_stopped |= !query_room_hold(&r->ticket.room, bytes);
+    return r->chart.fold.is_stopped || series_write(&r->writer, &r->chart, &r->body);
 }
 
 static bool
 finish_read(struct range_visitor *v)
 {
-    struct series_request *r = (struct series_request *)v;
-    if (!r->is_last_read && r->figures && r->set.outcome == SERIES_OK &&
-        series_figures_plan_read(r->figures, &r->range))
+    struct series_request *r      = (struct series_request *)v;
+    struct series_figures *f      = r->figures;
+    struct source         *source = r->source || !f ? r->source : f->source;
+    if (source && !source_finish(source))
+        return false;
+    source_free(r->source);
+    r->source = NULL;
+    if (source && f && !r->chart.fold.is_stopped && series_figures_plan_read(f))
         return true;
-    r->is_last_read = true;
-    return (!r->figures || series_figures_fold(r->figures, &r->set)) && write_points(r);
+    return (!f || series_figures_fold(f, &r->chart)) && write_points(r);
 }
 
 static void
 refuse_size(struct conn *c, struct series_request *r)
 {
     char detail[DETAIL_BYTES_MAX];
-    if (r->figures && r->figures->set.outcome != SERIES_OK) {
+    if (r->ticket.room.denied_bytes > 0) {
+        http_refuse_parameter(c, QUERY_TOO_LARGE);
+        return;
+    }
+    if (r->figures && r->figures->fold.is_stopped) {
         http_refuse_parameter(
             c, "these figures need too much memory: choose fewer topics or a shorter "
                "range, and ask only meters for their increase");
         return;
     }
-    if (r->set.outcome == SERIES_TOO_MANY_POINTS || r->set.topic_count == 0) {
+    if (!r->chart.has_too_many_topics) {
         snprintf(
             detail, sizeof detail,
             "the topics have more than %d points together: choose fewer topics, or try step=%s",
             SERIES_POINTS_MAX,
-            choose_step(r, SERIES_POINTS_MAX / SERIES_TOPICS_MAX / r->set.field_count).text);
+            choose_step(r, SERIES_POINTS_MAX / SERIES_TOPICS_MAX / r->query.field_count).text);
         http_refuse_parameter(c, detail);
         return;
     }
     buf_reset(&r->body);
-    CHECK(http_path_encode(&r->body, r->set.topic[0].name) == ERR_OK);
+    CHECK(http_path_encode(&r->body, r->chart.topic[0].name) == ERR_OK);
     snprintf(detail, sizeof detail,
              "more than %d matching topics have values: use a narrower filter, such as %.*s",
              SERIES_TOPICS_MAX, STR_ARG(buf_str(&r->body)));
@@ -154,7 +165,7 @@ send_series(struct conn *c, struct series_request *r)
         render(&r->body, STR("\"}\n"));
     }
     struct http_header headers[5] = {
-        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}}};
+        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, chart_skipped(&r->chart))}}};
     uint32_t header_count = 1;
     if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
         headers[header_count++] = (struct http_header){STR("Hearsay-Cursor"), cursor};
@@ -177,35 +188,78 @@ send_series(struct conn *c, struct series_request *r)
     buf_fini(&remedies);
 }
 
+/* ---- the reads ---- */
+
+static void
+clear_results(struct series_request *r)
+{
+    source_free(r->source);
+    series_figures_free(r->figures);
+    r->source  = NULL;
+    r->figures = NULL;
+    chart_clear(&r->chart);
+    buf_clear_free(&r->cursor);
+    buf_clear_free(&r->body);
+}
+
 static void
 free_request(struct series_request *r)
 {
-    series_figures_free(r->figures);
-    series_fini(&r->set);
-    buf_fini(&r->filter_text);
-    buf_fini(&r->cursor);
+    clear_results(r);
+    mem_free(r->query.grid.zone);
+    blob_drop(r->query.rules);
+    buf_fini(&r->filter);
     buf_fini(&r->counter);
-    buf_fini(&r->body);
+    query_ticket_leave(&r->ticket);
     mem_free(r);
 }
 
 static void
-begin_figures(struct conn *c, struct series_request *r)
+drop_request(struct query_ticket *t)
 {
-    series_figures_free(r->figures);
-    r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
-                                    server_wall(conn_server(c)), r->writer.with[VALUE_INCREASE]);
+    free_request(LIST_OF(t, struct series_request, ticket));
+}
 
-    r->figures->courses.field   = r->set.field;
-    r->figures->courses.counter = buf_str(&r->counter);
-    r->writer.courses           = &r->figures->courses;
+/* The figures have to see the same deferred messages as the chart before them. */
+static void
+start_read(struct conn *c, struct series_request *r, struct source *source)
+{
+    struct range range    = source_range(source);
+    range.is_continuation = source->fold != &r->chart.fold;
+    range.is_early        = r->is_early || range.is_continuation;
+    range.sees_deferred   = r->is_early && r->has_figures;
+    if (!(range.is_continuation ? http_range_continue : http_range_start)(c, &range, &r->visitor))
+        free_request(r);
+}
+
+static void on_series_read(struct range_visitor *v, struct conn *c,
+                           const struct range_result *result);
+
+static void
+start_chart(struct query_ticket *t, struct conn *c)
+{
+    struct series_request *r = LIST_OF(t, struct series_request, ticket);
+    clear_results(r);
+    chart_begin(&r->chart, &r->query, &t->room);
+    r->visitor = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
+    r->writer  = r->first_writer;
+    if (r->has_figures) {
+        r->figures =
+            series_figures_new(&r->query, server_keep_reading_rules(conn_server(c)),
+                               server_wall(conn_server(c)), r->writer.with[VALUE_INCREASE]);
+        r->figures->courses.field   = r->field;
+        r->figures->courses.counter = buf_str(&r->counter);
+        r->writer.courses           = &r->figures->courses;
+    }
+    r->source = source_new(&r->query, &r->chart.fold);
+    start_read(c, r, r->source);
 }
 
 static bool
-has_field(const struct series_set *set, struct str path)
+has_field(const struct series_request *r, struct str path)
 {
-    for (uint32_t i = 0; i < set->field_count; i++)
-        if (str_eq(set->field[i], path))
+    for (uint32_t i = 0; i < r->query.field_count; i++)
+        if (str_eq(r->field[i], path))
             return true;
     return false;
 }
@@ -213,124 +267,100 @@ has_field(const struct series_set *set, struct str path)
 /* ---- fields with '+' ---- */
 
 /* A field with '+' means spaces, unless a matching topic has numbers under that very name.  If the
- * range has none, this search looks at all times, so that the meaning does not depend on the range.
- */
-struct field_search {
-    struct range_visitor   visitor; /* first, so that the callbacks find the struct */
-    struct series_request *request;
-    struct series_set      set;
-    bool                   exists[SERIES_FIELDS_MAX]; /* for each field of `set` */
-};
-
-static bool
-search_message(struct range_visitor *v, const struct entry *e)
-{
-    return series_add(&((struct field_search *)v)->set, e);
-}
+ * range has none, a *search* looks at all times, so that the meaning does not depend on the range.
+ * It takes the second spelling from each field that it finds. */
 
 static void
-note_sample(void *search, struct str topic, const struct sample *sample,
+note_sample(void *spaced, const struct feed *feed, const struct sample *sample,
             const struct reading *const *readings)
 {
-    struct field_search *s = search;
-    (void)topic, (void)sample;
-    for (uint32_t i = 0; i < s->set.field_count; i++)
-        s->exists[i] |= readings[i] && reading_is_number(readings[i]);
+    (void)sample;
+    for (uint32_t i = 0; i < feed->query->field_count; i++)
+        if (readings[i] && reading_is_number(readings[i]))
+            ((struct str *)spaced)[i] = (struct str){0};
 }
 
 static void
-note_sum(void *search, struct str topic, const struct series_sum *sum)
+note_sum(void *spaced, const struct feed *feed, const struct series_sum *sum)
 {
-    struct field_search *s = search;
-    (void)topic;
-    if (sum->field < s->set.field_count)
-        s->exists[sum->field] |= sum->values.count > 0;
+    (void)feed;
+    ((struct str *)spaced)[sum->field] = (struct str){0};
 }
 
-/* Reads the request again, with spaces in the fields that the search has not found. */
-static void
-on_searched(struct range_visitor *v, struct conn *c, const struct range_result *result)
+static bool
+finish_search(struct range_visitor *v)
 {
-    struct field_search   *s = (struct field_search *)v;
-    struct series_request *r = s->request;
-    for (uint32_t i = 0; i < r->set.field_count; i++) {
-        uint32_t k = series_field_index(&s->set, r->set.field[i]);
-        if (k != SERIES_NO_FIELD && !s->exists[k] && !has_field(&r->set, r->spaced[i]))
-            r->set.field[i] = r->spaced[i];
+    return source_finish(((struct series_request *)v)->source);
+}
+
+static void
+respell_fields(struct series_request *r)
+{
+    for (uint32_t i = 0; i < r->query.field_count; i++) {
+        if (r->spaced[i].p && !has_field(r, r->spaced[i]))
+            r->field[i] = r->spaced[i];
         r->spaced[i] = (struct str){0};
     }
-    s->set.rules = NULL; /* the request owns them */
-    series_fini(&s->set);
-    mem_free(s);
-    series_clear(&r->set);
-    buf_reset(&r->body);
-    buf_reset(&r->cursor);
-    r->range               = r->first_range;
-    r->writer              = r->first_writer;
-    r->is_last_read        = false;
-    r->visitor.wants_topic = NULL;
-    if (c && r->figures)
-        begin_figures(c, r);
-    if (!http_range_end(c, result) || !http_range_continue(c, &r->range, &r->visitor))
-        free_request(r);
 }
 
-/* Returns true if a search has begun; otherwise, the request has its answer. */
 static bool
-search_or_send(struct conn *c, struct series_request *r)
+needs_search(const struct series_request *r)
 {
-    const struct grid    one_step = {.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
-    struct field_search *s        = mem_new(sizeof *s);
-
-    *s = (struct field_search){.visitor = {search_message, .done = on_searched},
-                               .request = r,
-                               .set     = {.grid      = one_step,
-                                           .range     = SPAN_ALL,
-                                           .rules     = r->set.rules,
-                                           .need      = NEEDS_POINTS,
-                                           .on_sample = note_sample,
-                                           .on_sum    = note_sum,
-                                           .ctx       = s}};
-    for (uint32_t i = 0; i < r->set.field_count; i++) {
-        bool is_doubtful = r->spaced[i].p;
-        for (uint32_t k = 0; is_doubtful && k < r->set.topic_count; k++)
-            is_doubtful = r->set.topic[k].field[i].points.count == 0;
-        if (is_doubtful)
-            s->set.field[s->set.field_count++] = r->set.field[i];
+    bool is_doubtful = false;
+    for (uint32_t i = 0; i < r->query.field_count && !is_doubtful; i++) {
+        is_doubtful = r->spaced[i].p;
+        for (uint32_t k = 0; is_doubtful && k < r->chart.topic_count; k++)
+            is_doubtful = r->chart.topic[k].field[i].count == 0;
     }
-    struct range all = r->first_range;
-    all.since        = RANGE_NO_SINCE;
-    all.until        = RANGE_NO_UNTIL;
-    all.source_ctx   = &s->set;
-    if (s->set.field_count == 0)
-        send_series(c, r);
-    else if (http_range_continue(c, &all, &s->visitor))
-        return true;
-    mem_free(s);
-    return false;
+    return is_doubtful;
+}
+
+static void
+start_search(struct conn *c, struct series_request *r)
+{
+    struct series_query all = r->query;
+    all.range               = SPAN_ALL;
+    all.grid                = (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
+    all.need                = NEEDS_POINTS;
+    clear_results(r);
+    r->visitor = (struct range_visitor){add_message, finish_search, on_series_read, NULL};
+    r->search  = (struct series_fold){r->spaced, note_sample, note_sum, .room = &r->ticket.room};
+    r->source  = source_new(&all, &r->search);
+    start_read(c, r, r->source);
 }
 
 static void
 on_series_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
-    struct series_request *r       = (struct series_request *)v;
-    bool                   is_read = http_range_end(c, result);
-    if (is_read && r->cursor.n == 0)
+    struct series_request *r = (struct series_request *)v;
+    if (!http_range_end(c, result)) {
+        free_request(r);
+        return;
+    }
+    if (r->cursor.n == 0)
         render(&r->cursor, http_cursor_text(conn_state(c), result->end, result->stamp));
     if (result->unreadable > r->unreadable)
         r->unreadable = result->unreadable;
-    if (is_read && !r->is_last_read) {
-        r->figures->set.caller_bytes = 2 * sizeof(struct series_point) * r->set.point_count;
-        v->wants_topic               = wants_topic;
-        if (http_range_continue(c, &r->range, v))
-            return;
-    } else if (is_read && r->set.outcome == SERIES_OK) {
-        if (search_or_send(c, r))
-            return;
-    } else if (is_read) {
+    if (query_ticket_can_retry(&r->ticket)) {
+        clear_results(r);
+        query_ticket_enter(&r->ticket, c);
+    } else if (r->chart.fold.is_stopped || r->ticket.room.denied_bytes > 0) {
         refuse_size(c, r);
+        free_request(r);
+    } else if (v->finish == finish_search) {
+        respell_fields(r);
+        start_chart(&r->ticket, c);
+    } else if (r->figures && r->figures->source) {
+        r->figures->fold.bytes = r->chart.fold.bytes;
+        r->figures->fold.room  = &r->ticket.room;
+        v->wants_topic         = wants_topic;
+        start_read(c, r, r->figures->source);
+    } else if (needs_search(r)) {
+        start_search(c, r);
+    } else {
+        send_series(c, r);
+        free_request(r);
     }
-    free_request(r);
 }
 
 /* ---- the request ---- */
@@ -389,8 +419,8 @@ read_filter(struct conn *c, const struct http_ask *ask, struct series_request *r
     struct str filter;
     if (http_url_decode(ask->param, arena_take(ask->arena, ask->param.n + 1), &filter) != ERR_OK)
         return refuse_request(c, "bad_request", URL_BAD_ESCAPE);
-    render(&r->filter_text, filter);
-    r->filter         = buf_str(&r->filter_text);
+    render(&r->filter, filter);
+    r->query.filter   = buf_str(&r->filter);
     const char *wrong = client_filter_problem(filter);
     return !wrong || refuse_request(c, "bad_filter", wrong);
 }
@@ -398,18 +428,18 @@ read_filter(struct conn *c, const struct http_ask *ask, struct series_request *r
 static bool
 read_fields(struct conn *c, const struct http_value *v, struct series_request *r)
 {
-    struct series_set *set  = &r->set;
-    uint8_t           *text = r->field;
+    struct series_query *q    = &r->query;
+    uint8_t             *text = r->field_text;
     HTTP_VALUES_EACH (path, &v[FIELD]) {
-        if (has_field(set, path->text))
+        if (has_field(r, path->text))
             continue;
-        if (set->field_count == SERIES_FIELDS_MAX)
+        if (q->field_count == SERIES_FIELDS_MAX)
             return http_refuse_parameter(
                 c, "a request takes at most 16 fields: ask for the others in a second one");
-        r->spaced[set->field_count]    = str_copy(&text, path->spaced);
-        set->field[set->field_count++] = str_copy(&text, path->text);
+        r->spaced[q->field_count]  = str_copy(&text, path->spaced);
+        r->field[q->field_count++] = str_copy(&text, path->text);
     }
-    set->field_count += set->field_count == 0; /* the whole body */
+    q->field_count += q->field_count == 0; /* the whole body */
     return true;
 }
 
@@ -448,7 +478,7 @@ read_format(struct conn *c, const struct http_ask *ask, const struct http_value 
 static bool
 read_figures(struct conn *c, const struct http_value *v, struct series_request *r)
 {
-    struct series_writer *w     = &r->writer;
+    struct series_writer *w     = &r->first_writer;
     uint32_t              count = w->with[w->value] = w->value >= VALUE_AVERAGE;
     HTTP_VALUES_EACH (with, &v[WITH]) {
         struct str list = with->text;
@@ -474,15 +504,12 @@ read_figures(struct conn *c, const struct http_value *v, struct series_request *
     if (w->with_total && (w->format == SERIES_COLUMNS ? w->value < VALUE_AVERAGE : count == 0))
         return http_refuse_parameter(c,
                                      "total needs a figure to show: average, increase or integral");
-    if (count == 0)
-        return true;
+    r->has_figures = count > 0;
     if (w->with[VALUE_INCREASE] && v[COUNTER].text.p) {
         if (!counter_declaration_is_valid(v[COUNTER].text))
             return http_refuse_parameter(c, "counter " COUNTER_FORMS);
         render(&r->counter, v[COUNTER].text);
     }
-    begin_figures(c, r);
-    r->range.sees_deferred = r->range.is_early;
     return true;
 }
 
@@ -506,7 +533,7 @@ static bool
 read_step(struct conn *c, const struct http_value *v, struct series_request *r)
 {
     char         detail[DETAIL_BYTES_MAX];
-    struct grid *grid = &r->set.grid;
+    struct grid *grid = &r->query.grid;
     grid->step_ms     = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
     if (v[STEP].text.p && !parse_step(v[STEP].text, grid))
         return http_refuse_parameter(
@@ -523,25 +550,25 @@ read_step(struct conn *c, const struct http_value *v, struct series_request *r)
 
 /* A day, or a time without an offset, belongs to the request's zone if it has one. */
 static bool
-read_times(struct conn *c, const struct http_value *v, struct series_request *r,
-           struct range *range)
+read_times(struct conn *c, const struct http_value *v, struct series_request *r)
 {
+    struct range range;
     struct wall  now  = server_wall(conn_server(c));
-    struct zone *zone = r->set.grid.zone = v[ZONE].text.p ? zone_open(v[ZONE].text) : NULL;
+    struct zone *zone = r->query.grid.zone = v[ZONE].text.p ? zone_open(v[ZONE].text) : NULL;
     char         since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
     if (v[ZONE].text.p && !zone)
         return http_refuse_parameter(
             c, "tz must be a time zone such as Europe/Berlin, UTC or +05:30; for "
                "names, the broker's system needs the package tzdata");
     if (!http_range_read_times(c, zone_fix_time(zone, v[SINCE].text, now, since),
-                               zone_fix_time(zone, v[UNTIL].text, now, until), now, range))
+                               zone_fix_time(zone, v[UNTIL].text, now, until), now, &range))
         return false;
-    struct wall end = v[UNTIL].text.p ? range->until : now;
+    struct wall end = v[UNTIL].text.p ? range.until : now;
     if (!v[SINCE].text.p)
-        range->since.ms = end.ms - DAY_MS;
-    r->since     = range->since;
-    r->until     = end.ms > range->since.ms ? end : range->since;
-    r->set.range = span_common((struct span){range->since.ms, range->until.ms}, SPAN_ALL);
+        range.since.ms = end.ms - DAY_MS;
+    r->since       = range.since;
+    r->until       = end.ms > range.since.ms ? end : range.since;
+    r->query.range = span_common((struct span){range.since.ms, range.until.ms}, SPAN_ALL);
     return true;
 }
 
@@ -553,25 +580,17 @@ http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return ERR_OK;
     struct series_request *r = mem_new(sizeof *r);
     (void)h;
-    r->range     = (struct range){.filter       = &r->filter,
-                                  .filter_count = 1,
-                                  .brief_bytes  = READING_BODY_BYTES_MAX,
-                                  .source_ctx   = &r->set};
-    r->visitor   = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
-    r->set.rules = server_reading_rules(conn_server(c));
-    if (r->set.rules)
-        blob_keep(r->set.rules);
-    r->range.source = series_source(r->set.rules != NULL);
-
-    r->range.is_early = a.value[EARLY].number;
-
-    bool is_valid = read_filter(c, ask, r) && read_fields(c, a.value, r) &&
-                    read_format(c, ask, a.value, &r->writer) &&
-                    read_times(c, a.value, r, &r->range) && read_step(c, a.value, r) &&
-                    read_figures(c, a.value, r);
-    r->first_range  = r->range;
-    r->first_writer = r->writer;
-    if (!is_valid || !http_range_start(c, &r->range, &r->visitor))
+    r->query =
+        (struct series_query){.field = r->field, .rules = server_reading_rules(conn_server(c))};
+    r->ticket   = (struct query_ticket){.start = start_chart, .drop = drop_request};
+    r->is_early = a.value[EARLY].number;
+    if (r->query.rules)
+        blob_keep(r->query.rules);
+    if (read_filter(c, ask, r) && read_fields(c, a.value, r) &&
+        read_format(c, ask, a.value, &r->first_writer) && read_times(c, a.value, r) &&
+        read_step(c, a.value, r) && read_figures(c, a.value, r))
+        query_ticket_enter(&r->ticket, c);
+    else
         free_request(r);
     return ERR_OK;
 }

@@ -3,34 +3,40 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
-#include "history/server/series_source.h"
+#include "history/store/source.h"
 
 #include <math.h>
 #include <stdlib.h>
 
+/* The window has all points, however old they are, since their messages may have any time. */
 static void
-add_sample(void *figures, struct str topic, const struct sample *s,
+add_sample(void *figures, const struct feed *feed, const struct sample *s,
            const struct reading *const *readings)
 {
-    struct series_figures *f = figures;
-    for (uint32_t i = 0; i < f->set.field_count; i++) {
+    struct series_figures *f     = figures;
+    const struct str       topic = feed->leg.to;
+    if (f->read != FIGURES_WINDOW && (s->is_point || !series_figures_wants_topic(f, topic)))
+        return;
+    for (uint32_t i = 0; i < f->query.field_count; i++) {
         const struct reading *r = readings[i];
+        struct course        *c = courses_find(&f->courses, topic, i);
+        f->may_lack_series |= f->read == FIGURES_NEWEST && !r && !c;
         if (!r)
             continue;
-        struct course *c = courses_find(&f->courses, topic, i);
         if (!c) {
             c = courses_open(&f->courses, topic, i);
             f->lacking_count += f->read == FIGURES_EARLIER;
         }
         if ((f->read == FIGURES_EARLIER && c->has_start) ||
             (f->read == FIGURES_NEWEST &&
-             (f->set.leg || s->ms >= courses_window(&f->courses).from)))
+             (feed->renames || s->ms >= courses_window(&f->courses).from)))
             continue;
         course_add_reading(&f->courses, c, s->ms, reading_is_number(r) ? reading_number(r) : NAN);
+        c->has_start |= s->is_point;
         f->lacking_count -= f->read == FIGURES_EARLIER && c->has_start;
     }
-    if (courses_are_full(&f->courses))
-        f->set.outcome = SERIES_TOO_MANY_POINTS;
+    f->fold.is_stopped |= courses_are_full(&f->courses);
+    source_take_room(f->source, 0);
 }
 
 static void
@@ -40,24 +46,16 @@ clear_courses(void *figures)
 }
 
 struct series_figures *
-series_figures_new(const struct series_set *points, struct reading_rules *rules, struct wall now,
+series_figures_new(const struct series_query *points, struct reading_rules *rules, struct wall now,
                    bool wants_increase)
 {
     struct series_figures *f = mem_new(sizeof *f);
     f->rules                 = rules;
     f->courses =
         (struct courses){points->grid, points->range, now.ms, wants_increase, .rules = rules};
-    f->set = (struct series_set){.field_count = points->field_count,
-                                 .range       = courses_window(&f->courses),
-                                 .rules       = points->rules,
-                                 .need        = NEEDS_FIGURES,
-                                 .courses     = &f->courses,
-                                 .on_sample   = add_sample,
-                                 .on_clear    = clear_courses,
-                                 .ctx         = f};
-    memcpy(f->set.field, points->field, sizeof points->field);
-    if (f->set.rules)
-        blob_keep(f->set.rules);
+    f->query      = *points;
+    f->query.need = NEEDS_FIGURES;
+    f->fold       = (struct series_fold){f, add_sample, .on_clear = clear_courses, &f->courses};
     return f;
 }
 
@@ -67,7 +65,7 @@ series_figures_free(struct series_figures *f)
     if (!f)
         return;
     courses_clear(&f->courses);
-    series_fini(&f->set);
+    source_free(f->source);
     blob_drop(f->rules);
     mem_free(f->ranked);
     mem_free(f);
@@ -78,7 +76,7 @@ series_figures_free(struct series_figures *f)
 static bool
 is_counted(const struct series_figures *f, struct str topic)
 {
-    return f->set.rules && reading_rules_find(f->set.rules, topic).is_counted;
+    return f->query.rules && reading_rules_find(f->query.rules, topic).is_counted;
 }
 
 static bool
@@ -86,7 +84,7 @@ may_match_uncounted(const struct series_figures *f, struct str filter)
 {
     if (filter_is_literal(filter))
         return !is_counted(f, filter);
-    bool has_exception = !f->set.rules || filter.p[0] == '$';
+    bool has_exception = !f->query.rules || filter.p[0] == '$';
     for (uint32_t i = 0; i < f->rules->count; i++)
         has_exception |= !f->rules->at[i].is_counted;
     return has_exception;
@@ -96,13 +94,13 @@ static bool
 is_read_needed(struct series_figures *f, struct str filter)
 {
     size_t at = 0;
-    if (f->set.outcome != SERIES_OK || span_is_empty(f->set.range))
+    if (f->fold.is_stopped || span_is_empty(courses_window(&f->courses)))
         return false;
     if (f->read == FIGURES_WINDOW)
         return true;
     if (f->read == FIGURES_NEWEST)
         return !filter_is_literal(filter) && may_match_uncounted(f, filter);
-    for (uint32_t i = 0; i < f->set.field_count; i++)
+    for (uint32_t i = 0; i < f->query.field_count; i++)
         if (filter_is_literal(filter) && !is_counted(f, filter))
             (void)courses_open(&f->courses, filter, i);
     for (const struct course *c; (c = map_next(&f->courses.all, &at));)
@@ -111,24 +109,21 @@ is_read_needed(struct series_figures *f, struct str filter)
 }
 
 bool
-series_figures_plan_read(struct series_figures *f, struct range *range)
+series_figures_plan_read(struct series_figures *f)
 {
-    struct span times = courses_window(&f->courses);
+    struct series_query q = f->query;
     do
         f->read++;
-    while (f->read < FIGURES_DONE && !is_read_needed(f, range->filter[0]));
-    if (f->read != FIGURES_WINDOW)
-        times = (struct span){-FAR_MS, f->read == FIGURES_EARLIER ? times.from : FAR_MS};
-    f->set.range           = times;
-    f->courses.is_backward = f->read == FIGURES_EARLIER;
-    range->since.ms        = times.from > -FAR_MS ? times.from : RANGE_NO_SINCE.ms;
-    range->until.ms        = times.until < FAR_MS ? times.until : RANGE_NO_UNTIL.ms;
-    range->source          = series_source(f->read == FIGURES_WINDOW && f->set.rules);
-    range->source_ctx      = &f->set;
-    range->is_newest_only  = f->read == FIGURES_NEWEST;
-    range->is_backward     = f->read == FIGURES_EARLIER;
-    range->is_early = range->is_continuation = true;
-    return f->read < FIGURES_DONE;
+    while (f->read < FIGURES_DONE && !is_read_needed(f, q.filter));
+    q.range       = courses_window(&f->courses);
+    q.is_backward = f->courses.is_backward = f->read == FIGURES_EARLIER;
+    if (f->read != FIGURES_WINDOW) {
+        q.range = (struct span){-FAR_MS, q.is_backward ? q.range.from : FAR_MS};
+        q.probe = q.is_backward ? PROBE_LOG : PROBE_NEWEST;
+    }
+    source_free(f->source);
+    f->source = f->read < FIGURES_DONE ? source_new(&q, &f->fold) : NULL;
+    return f->source != NULL;
 }
 
 bool
@@ -136,9 +131,10 @@ series_figures_wants_topic(const struct series_figures *f, struct str topic)
 {
     if (f->read != FIGURES_EARLIER)
         return f->read != FIGURES_NEWEST || !is_counted(f, topic);
-    for (uint32_t i = 0; i < f->set.field_count; i++) {
+    for (uint32_t i = 0; i < f->query.field_count; i++) {
         const struct course *c = courses_find(&f->courses, topic, i);
-        if (c && (!c->has_start || f->set.renames)) /* a reading must not go back to its old name */
+        if (c &&
+            (!c->has_start || f->source->renames)) /* a reading must not go back to its old name */
             return true;
         if (!c && f->may_lack_series && !is_counted(f, topic))
             return true;
@@ -149,15 +145,8 @@ series_figures_wants_topic(const struct series_figures *f, struct str topic)
 bool
 series_figures_visit(struct series_figures *f, const struct entry *e)
 {
-    /* The statistics are done, and a message that they lack may give a series its start. */
-    f->set.range.from = -FAR_MS;
-    if (!series_figures_wants_topic(f, e->topic))
-        return true;
-    if (!series_add(&f->set, e))
-        return false;
-    for (uint32_t i = 0; f->read == FIGURES_NEWEST && i < f->set.field_count; i++)
-        f->may_lack_series |= !courses_find(&f->courses, e->topic, i);
-    return f->read != FIGURES_EARLIER || f->lacking_count > 0 || f->may_lack_series;
+    return source_add(f->source, e) &&
+           (f->read != FIGURES_EARLIER || f->lacking_count > 0 || f->may_lack_series);
 }
 
 /* ---- folding ---- */
@@ -193,24 +182,23 @@ rank_courses(struct courses *set)
 }
 
 bool
-series_figures_fold(struct series_figures *f, struct series_set *points)
+series_figures_fold(struct series_figures *f, struct chart *points)
 {
-    if (points->outcome == SERIES_OK)
-        points->outcome = f->set.outcome;
+    points->fold.is_stopped |= f->fold.is_stopped;
     if (!f->ranked)
         f->ranked = rank_courses(&f->courses);
     struct course *c = f->ranked[f->fold_at].course;
-    if (!c || points->outcome != SERIES_OK)
+    if (!c || points->fold.is_stopped)
         return true;
     f->fold_at++;
-    if (points->topic_count == SERIES_TOPICS_MAX && !series_find_topic(points, c->topic)) {
+    if (points->topic_count == SERIES_TOPICS_MAX && !chart_has_topic(points, c->topic)) {
         f->omitted_count += !course_fold(&f->courses, c, 0);
         return false;
     }
     if (!course_fold(&f->courses, c, SERIES_POINTS_MAX))
-        points->outcome = SERIES_TOO_MANY_POINTS;
-    for (uint32_t i = 0; i < c->step_count && points->outcome == SERIES_OK; i++)
-        series_add_summary(points, c->topic, c->field, c->step[i].start_ms, &(struct summary){0});
+        points->fold.is_stopped = true;
+    for (uint32_t i = 0; i < c->step_count && !points->fold.is_stopped; i++)
+        chart_add(points, c->topic, c->field, c->step[i].start_ms, &(struct summary){0});
     f->is_approximate |= c->is_approximate;
     return false;
 }

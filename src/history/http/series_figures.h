@@ -6,9 +6,8 @@
 #ifndef FRONT_HTTP_SERIES_FIGURES_H
 #define FRONT_HTTP_SERIES_FIGURES_H
 
-#include "front/range.h"
+#include "history/series/chart.h"
 #include "history/series/course.h"
-#include "history/series/series.h"
 
 enum figures_read {
     FIGURES_NONE,
@@ -20,7 +19,9 @@ enum figures_read {
 
 struct series_figures {
     struct courses        courses;
-    struct series_set     set;
+    struct series_query   query;
+    struct series_fold    fold;
+    struct source        *source; /* of the current read */
     struct reading_rules *rules;
     enum figures_read     read;
     size_t                lacking_count; /* of the courses without a start */
@@ -31,15 +32,15 @@ struct series_figures {
     bool                  is_approximate; /* one of the folded courses is */
 };
 
-/* The set of the points has to outlive the result.  Takes over the reference to the rules. */
-struct series_figures *series_figures_new(const struct series_set *points,
+/* Borrows what the query borrows.  Takes over the reference to the rules. */
+struct series_figures *series_figures_new(const struct series_query *points,
                                           struct reading_rules *rules, struct wall now,
                                           bool wants_increase);
 /* Accepts NULL. */
 void series_figures_free(struct series_figures *f);
 
-/* Changes the range of the last read into that of the next.  Returns false if none is needed. */
-bool series_figures_plan_read(struct series_figures *f, struct range *range);
+/* Replaces f->source with that of the next read.  Returns false if none is needed. */
+bool series_figures_plan_read(struct series_figures *f);
 /* These two serve the visitor of such a read. */
 bool series_figures_wants_topic(const struct series_figures *f, struct str topic);
 bool series_figures_visit(struct series_figures *f, const struct entry *e);
@@ -47,6 +48,6 @@ bool series_figures_visit(struct series_figures *f, const struct entry *e);
 /* Folds one course, and gives `points` an empty point for each of its steps without a reading.
  * Topics without a reading in the range get the room that is left, the most recently heard first.
  * Returns true if all are done, or if `points` has met a limit. */
-bool series_figures_fold(struct series_figures *f, struct series_set *points);
+bool series_figures_fold(struct series_figures *f, struct chart *points);
 
 #endif

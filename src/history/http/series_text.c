@@ -15,21 +15,21 @@ const char *const series_value_names[SERIES_VALUES] = {
     [VALUE_AVERAGE] = "average", [VALUE_INCREASE] = "increase", [VALUE_INTEGRAL] = "integral"};
 
 static uint32_t
-count_series(const struct series_set *set)
+count_series(const struct chart *chart)
 {
-    return set->topic_count * set->field_count;
+    return chart->topic_count * chart->field_count;
 }
 
 static const struct series_points *
-points_of(const struct series_set *set, uint32_t series)
+points_of(const struct chart *chart, uint32_t series)
 {
-    return &set->topic[series / set->field_count].field[series % set->field_count].points;
+    return &chart->topic[series / chart->field_count].field[series % chart->field_count];
 }
 
 static struct str
-topic_of(const struct series_set *set, uint32_t series)
+topic_of(const struct chart *chart, uint32_t series)
 {
-    return set->topic[series / set->field_count].name;
+    return chart->topic[series / chart->field_count].name;
 }
 
 /* Writes a topic, a field, or both with a '#' between them, which no topic contains.
@@ -58,10 +58,11 @@ write_csv_name(struct buf *out, struct str first, struct str second)
 /* ---- values, which are NAN where they are unknown ---- */
 
 static const struct course *
-course_of(const struct series_writer *w, const struct series_set *set, uint32_t series)
+course_of(const struct series_writer *w, const struct chart *chart, uint32_t series)
 {
-    return w->courses ? courses_find(w->courses, topic_of(set, series), series % set->field_count)
-                      : NULL;
+    return w->courses
+               ? courses_find(w->courses, topic_of(chart, series), series % chart->field_count)
+               : NULL;
 }
 
 /* `f` may be NULL. */
@@ -175,13 +176,13 @@ write_figures(const struct series_writer *w, const double value[SERIES_VALUES], 
 }
 
 static void
-write_values(const struct series_writer *w, const struct series_set *set,
-             const struct series_point *p, struct buf *out)
+write_values(const struct series_writer *w, const struct chart *chart, const struct series_point *p,
+             struct buf *out)
 {
     static const enum series_value always[] = {VALUE_MIN, VALUE_MEAN, VALUE_MAX, VALUE_LAST,
                                                VALUE_COUNT};
     double                         value[SERIES_VALUES];
-    list_values(p, course_of(w, set, w->series), value);
+    list_values(p, course_of(w, chart, w->series), value);
     for (size_t i = 0; i < sizeof always / sizeof *always; i++)
         write_value(w, always[i], value[always[i]], out);
     write_figures(w, value, out);
@@ -205,9 +206,9 @@ write_whole_range(const struct series_writer *w, const struct course *c, struct 
 }
 
 static void
-write_csv_titles(const struct series_writer *w, const struct series_set *set, struct buf *out)
+write_csv_titles(const struct series_writer *w, const struct chart *chart, struct buf *out)
 {
-    buf_sayf(out, "time,topic%s,min,mean,max,last,count", set->field_count > 1 ? ",field" : "");
+    buf_sayf(out, "time,topic%s,min,mean,max,last,count", chart->field_count > 1 ? ",field" : "");
     for (enum series_value i = VALUE_AVERAGE; i < SERIES_VALUES; i++)
         if (w->with[i])
             buf_sayf(out, ",%s", series_value_names[i]);
@@ -215,52 +216,52 @@ write_csv_titles(const struct series_writer *w, const struct series_set *set, st
 }
 
 static void
-begin_csv_row(const char *time, const struct series_set *set, uint32_t series, struct buf *out)
+begin_csv_row(const char *time, const struct chart *chart, uint32_t series, struct buf *out)
 {
     buf_sayf(out, "%s,", time);
-    write_csv_name(out, topic_of(set, series), STR(""));
-    if (set->field_count > 1) {
+    write_csv_name(out, topic_of(chart, series), STR(""));
+    if (chart->field_count > 1) {
         render(out, STR(","));
-        write_csv_name(out, set->field[series % set->field_count], STR(""));
+        write_csv_name(out, chart->field[series % chart->field_count], STR(""));
     }
 }
 
 static void
-write_csv_point(const struct series_writer *w, const struct series_set *set,
+write_csv_point(const struct series_writer *w, const struct chart *chart,
                 const struct series_point *p, struct buf *out)
 {
     char time[WALL_TEXT_BYTES];
     wall_text((struct wall){p->start_ms}, time);
-    begin_csv_row(time, set, w->series, out);
-    write_values(w, set, p, out);
+    begin_csv_row(time, chart, w->series, out);
+    write_values(w, chart, p, out);
     render(out, STR("\r\n"));
 }
 
 static void
-write_csv_total(const struct series_writer *w, const struct series_set *set, struct buf *out)
+write_csv_total(const struct series_writer *w, const struct chart *chart, struct buf *out)
 {
-    const struct course *c = course_of(w, set, w->series);
+    const struct course *c = course_of(w, chart, w->series);
     double               value[SERIES_VALUES];
     list_figures(c ? &c->whole : NULL, value);
-    begin_csv_row("total", set, w->series, out);
+    begin_csv_row("total", chart, w->series, out);
     render(out, STR(",,,,,"));
     write_figures(w, value, out);
     render(out, STR("\r\n"));
 }
 
 static void
-write_json_point(struct series_writer *w, const struct series_set *set, struct buf *out)
+write_json_point(struct series_writer *w, const struct chart *chart, struct buf *out)
 {
-    const struct series_points *points = points_of(set, w->series);
+    const struct series_points *points = points_of(chart, w->series);
     uint32_t                    index  = w->point[w->series];
     char                        time[WALL_TEXT_BYTES];
     if (index == 0) {
         render(out, w->has_series ? STR(",{\"topic\":") : STR("{\"topic\":"));
-        render_text(out, topic_of(set, w->series));
-        if (set->field_count > 1)
-            render_string(out, "field", set->field[w->series % set->field_count]);
+        render_text(out, topic_of(chart, w->series));
+        if (chart->field_count > 1)
+            render_string(out, "field", chart->field[w->series % chart->field_count]);
         if (w->courses)
-            write_whole_range(w, course_of(w, set, w->series), out);
+            write_whole_range(w, course_of(w, chart, w->series), out);
         render(out, STR(",\"points\":["));
         w->has_series = true;
     }
@@ -268,115 +269,115 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
     render(out, STR("{\"time\":\""));
     render(out, str_of(time));
     render(out, STR("\""));
-    write_values(w, set, &points->at[index], out);
+    write_values(w, chart, &points->at[index], out);
     render(out, index + 1 < points->count ? STR("},") : STR("}]}"));
 }
 
 void
-series_write_fields(const struct series_set *set, struct buf *out)
+series_write_fields(const struct chart *chart, struct buf *out)
 {
     render(out, STR("\"fields\":["));
-    for (uint32_t i = 0; i < set->named_field_count; i++) {
+    for (uint32_t i = 0; i < chart->named_field_count; i++) {
         render(out, i > 0 ? STR(",") : STR(""));
-        render_text(out, set->named_field[i].name);
+        render_text(out, chart->named_field[i].name);
     }
     render(out, STR("]"));
 }
 
 static void
-write_json_end(const struct series_set *set, struct buf *out)
+write_json_end(const struct chart *chart, struct buf *out)
 {
     render(out, STR("],\"skipped\":"));
-    render_u64(out, series_skipped(set));
-    if (set->topic_count > 0)
+    render_u64(out, chart_skipped(chart));
+    if (chart->topic_count > 0)
         return;
     render(out, STR(","));
-    series_write_fields(set, out);
+    series_write_fields(chart, out);
 }
 
 static bool
-write_points(struct series_writer *w, const struct series_set *set, struct buf *out)
+write_points(struct series_writer *w, const struct chart *chart, struct buf *out)
 {
-    for (uint32_t written = 0; w->series < count_series(set); w->series++) {
-        const struct series_points *points = points_of(set, w->series);
+    for (uint32_t written = 0; w->series < count_series(chart); w->series++) {
+        const struct series_points *points = points_of(chart, w->series);
         for (uint32_t *index = &w->point[w->series]; *index < points->count; ++*index) {
             if (written++ == POINTS_PER_WRITE)
                 return false;
             if (w->format == SERIES_CSV)
-                write_csv_point(w, set, &points->at[*index], out);
+                write_csv_point(w, chart, &points->at[*index], out);
             else
-                write_json_point(w, set, out);
+                write_json_point(w, chart, out);
         }
         if (w->format == SERIES_CSV && w->with_total && points->count > 0)
-            write_csv_total(w, set, out);
+            write_csv_total(w, chart, out);
     }
     if (w->format == SERIES_JSON)
-        write_json_end(set, out);
+        write_json_end(chart, out);
     return true;
 }
 
 /* ---- a column for each series ---- */
 
 static void
-write_titles(const struct series_set *set, struct buf *out)
+write_titles(const struct chart *chart, struct buf *out)
 {
     render(out, STR("time"));
-    for (uint32_t i = 0; i < count_series(set); i++) {
-        if (points_of(set, i)->count == 0)
+    for (uint32_t i = 0; i < count_series(chart); i++) {
+        if (points_of(chart, i)->count == 0)
             continue;
         render(out, STR(","));
-        write_csv_name(out, topic_of(set, i), set->field[i % set->field_count]);
+        write_csv_name(out, topic_of(chart, i), chart->field[i % chart->field_count]);
     }
     render(out, STR("\r\n"));
 }
 
 /* With a zone, the time has the form that spreadsheets take for a date. */
 static void
-write_row_time(const struct series_set *set, int64_t ms, struct buf *out)
+write_row_time(const struct chart *chart, int64_t ms, struct buf *out)
 {
     char time[WALL_TEXT_BYTES];
-    wall_text((struct wall){ms + zone_offset_ms(set->grid.zone, ms)}, time);
-    if (set->grid.zone)
-        buf_sayf(out, "%.10s %.*s", time, set->grid.step_ms % 1000 == 0 ? 8 : 12, time + 11);
+    wall_text((struct wall){ms + zone_offset_ms(chart->grid.zone, ms)}, time);
+    if (chart->grid.zone)
+        buf_sayf(out, "%.10s %.*s", time, chart->grid.step_ms % 1000 == 0 ? 8 : 12, time + 11);
     else
         buf_sayf(out, "%s", time);
 }
 
 static void
-write_column_totals(const struct series_writer *w, const struct series_set *set, struct buf *out)
+write_column_totals(const struct series_writer *w, const struct chart *chart, struct buf *out)
 {
     render(out, STR("total"));
-    for (uint32_t i = 0; i < count_series(set); i++) {
-        const struct course *c = course_of(w, set, i);
+    for (uint32_t i = 0; i < count_series(chart); i++) {
+        const struct course *c = course_of(w, chart, i);
         double               value[SERIES_VALUES];
         list_figures(c ? &c->whole : NULL, value);
-        if (points_of(set, i)->count > 0)
+        if (points_of(chart, i)->count > 0)
             write_value(w, w->value, value[w->value], out);
     }
     render(out, STR("\r\n"));
 }
 
 static bool
-write_columns(struct series_writer *w, const struct series_set *set, struct buf *out)
+write_columns(struct series_writer *w, const struct chart *chart, struct buf *out)
 {
-    for (uint32_t cells = 0; cells < POINTS_PER_WRITE; cells += count_series(set)) {
+    for (uint32_t cells = 0; cells < POINTS_PER_WRITE; cells += count_series(chart)) {
         int64_t start_ms = INT64_MAX;
-        for (uint32_t i = 0; i < count_series(set); i++)
-            if (w->point[i] < points_of(set, i)->count)
-                start_ms = time_min(start_ms, points_of(set, i)->at[w->point[i]].start_ms);
+        for (uint32_t i = 0; i < count_series(chart); i++)
+            if (w->point[i] < points_of(chart, i)->count)
+                start_ms = time_min(start_ms, points_of(chart, i)->at[w->point[i]].start_ms);
         if (start_ms == INT64_MAX) {
             if (w->with_total)
-                write_column_totals(w, set, out);
+                write_column_totals(w, chart, out);
             return true;
         }
-        write_row_time(set, start_ms, out);
-        for (uint32_t i = 0; i < count_series(set); i++) {
-            const struct series_points *points = points_of(set, i);
+        write_row_time(chart, start_ms, out);
+        for (uint32_t i = 0; i < count_series(chart); i++) {
+            const struct series_points *points = points_of(chart, i);
             render(out, points->count > 0 ? STR(",") : STR(""));
             if (w->point[i] == points->count || points->at[w->point[i]].start_ms != start_ms)
                 continue;
             double value[SERIES_VALUES];
-            list_values(&points->at[w->point[i]++], course_of(w, set, i), value);
+            list_values(&points->at[w->point[i]++], course_of(w, chart, i), value);
             if (!isnan(value[w->value]))
                 decimal_write_rounded(out, value[w->value]);
         }
@@ -386,14 +387,14 @@ write_columns(struct series_writer *w, const struct series_set *set, struct buf 
 }
 
 bool
-series_write(struct series_writer *w, const struct series_set *set, struct buf *out)
+series_write(struct series_writer *w, const struct chart *chart, struct buf *out)
 {
     if (!w->has_begun && w->format == SERIES_COLUMNS)
-        write_titles(set, out);
+        write_titles(chart, out);
     else if (!w->has_begun && w->format == SERIES_CSV)
-        write_csv_titles(w, set, out);
+        write_csv_titles(w, chart, out);
     else if (!w->has_begun)
         render(out, STR("\"series\":["));
     w->has_begun = true;
-    return w->format == SERIES_COLUMNS ? write_columns(w, set, out) : write_points(w, set, out);
+    return w->format == SERIES_COLUMNS ? write_columns(w, chart, out) : write_points(w, chart, out);
 }

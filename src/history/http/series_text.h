@@ -1,10 +1,10 @@
-/* series_text.h - writes a set of series as JSON or CSV (docs/reference/HISTORY.md). */
+/* series_text.h - writes a chart as JSON or CSV (docs/reference/HISTORY.md). */
 #ifndef FRONT_HTTP_SERIES_TEXT_H
 #define FRONT_HTTP_SERIES_TEXT_H
 
 #include "base/buf.h"
 #include "history/series/course.h"
-#include "history/series/series.h"
+#include "history/series/chart.h"
 
 /* SERIES_CSV has a row for each point, and SERIES_COLUMNS a column for each series. */
 enum series_format { SERIES_JSON, SERIES_CSV, SERIES_COLUMNS };
@@ -37,9 +37,9 @@ struct series_writer {
 
 /* Appends some hundred points to `out`, and returns true once all are written.  The text of all
  * calls is a CSV file, or the members "series", "skipped" and "fields" of a JSON object. */
-bool series_write(struct series_writer *w, const struct series_set *set, struct buf *out);
+bool series_write(struct series_writer *w, const struct chart *chart, struct buf *out);
 /* Appends only the member "fields". */
-void series_write_fields(const struct series_set *set, struct buf *out);
+void series_write_fields(const struct chart *chart, struct buf *out);
 /* Fills an empty buffer with the settings that would settle the doubts about all figures, as in
  * "counter=net, stale-after". */
 void series_write_remedies(const struct series_writer *w, struct buf *out);

@@ -4,31 +4,33 @@
 
 #include <jansson.h>
 
-static enum series_outcome
-add_value(struct series_set *set, const char *topic, int64_t ms)
+/* Returns false if the chart is full. */
+static bool
+add_value(struct chart *set, const char *topic, int64_t ms)
 {
-    series_add(set, &(struct entry){.topic = str_of(topic), .wall = {ms}, .body = STR("1")});
-    return set->outcome;
+    const struct summary one = summary_of(1, ms);
+    chart_add(set, str_of(topic), 0, ms, &one);
+    return !set->fold.is_stopped;
 }
 
 /* Broken if one request could take any amount of memory. */
 static void
 points_are_limited(void **state)
 {
-    struct series_set set = {.field_count = 1, .grid.step_ms = 1, .range = SPAN_ALL};
+    struct chart set = {.field_count = 1, .grid.step_ms = 1};
     (void)state;
     for (int i = 0; i < SERIES_POINTS_MAX; i++)
-        assert_int_equal(add_value(&set, i % 2 ? "a" : "b", i), SERIES_OK);
-    assert_int_equal(add_value(&set, "a", 1), SERIES_OK);
-    assert_int_equal(add_value(&set, "a", 2), SERIES_TOO_MANY_POINTS);
-    series_fini(&set);
+        assert_true(add_value(&set, i % 2 ? "a" : "b", i));
+    assert_true(add_value(&set, "a", 1));
+    assert_false(add_value(&set, "a", 2));
+    chart_clear(&set);
 }
 
 /* Broken if a long answer lost points or commas between its pieces. */
 static void
 the_pieces_form_one_answer(void **state)
 {
-    struct series_set    set    = {.field_count = 1, .grid.step_ms = 10, .range = SPAN_ALL};
+    struct chart         set    = {.field_count = 1, .grid.step_ms = 10};
     struct series_writer writer = {.format = SERIES_JSON};
     struct buf           out;
     int                  pieces = 1;
@@ -50,7 +52,7 @@ the_pieces_form_one_answer(void **state)
     assert_true(json_equal(a, b));
     json_decref(answer);
     buf_fini(&out);
-    series_fini(&set);
+    chart_clear(&set);
 }
 
 int

@@ -9,42 +9,12 @@
  * - A lone min() or max() has the time of its reading.  A probe finds its hour among the rows. */
 #include "history/influx/run.h"
 
-#include "base/blob.h"
-#include "base/mem.h"
 #include "core/topics/filter.h"
 #include "history/server/series_source.h"
 
 enum { STEPS_A_READ = 100000 }; /* nested subqueries multiply their reads */
 
 /* ---- messages ---- */
-
-struct named_message {
-    struct influx_run *run;
-    struct str         topic;
-};
-
-static void
-note_if_number(void *ctx, struct str path, struct str text)
-{
-    const struct named_message *m = ctx;
-    double                      value;
-    if (body_field_parse(text, &value) && series_rename_path(m->run->set, &path))
-        sources_note_name(m->run, m->topic, path, KIND_NUMBER);
-}
-
-static void
-note_names(struct influx_run *r, const struct entry *e)
-{
-    if ((r->set->rules || r->input == INPUT_WRITTEN) && span_has(SPAN_ALL, e->wall.ms)) {
-        r->set->decoder.fields = (struct field_choice){0};
-        const struct sample s  = decode_message(&r->set->decoder, e, &(struct reading_rule){0});
-        for (uint32_t i = 0; i < s.count; i++)
-            if (series_rename_path(r->set, &s.reading[i].field))
-                sources_note_name(r, e->topic, s.reading[i].field, reading_kind_bit(&s.reading[i]));
-    } else if (body_fields_visit(e->body, NULL, NULL)) {
-        body_fields_visit(e->body, note_if_number, &(struct named_message){r, e->topic});
-    }
-}
 
 static bool
 has_probed_enough(struct influx_run *r)
@@ -56,14 +26,10 @@ has_probed_enough(struct influx_run *r)
 bool
 fetch_visit(struct influx_run *r, const struct entry *e)
 {
-    r->is_in_log = true;
     /* With a literal filter, the store does not call wants_topic(). */
-    if (!sources_want_topic(r, e->topic))
+    if (str_eq(e->topic, r->filter[r->input]) && !sources_want_topic(r, e->topic))
         return true;
-    if (r->set->need != NEEDS_NAMES)
-        return series_add(r->set, e) && !has_probed_enough(r);
-    note_names(r, e);
-    return true;
+    return source_add(r->source, e) && !has_probed_enough(r);
 }
 
 /* ---- one read ---- */
@@ -89,17 +55,6 @@ find_read_ns(const struct influx_run *r)
     return r->parent ? span_common(ns, find_read_ns(r->query->top)) : ns;
 }
 
-void
-fetch_free_set(struct influx_run *r)
-{
-    if (!r->set)
-        return;
-    r->set->grid.zone = NULL; /* the run owns it */
-    series_fini(r->set);
-    mem_free(r->set);
-    r->set = NULL;
-}
-
 static bool
 is_lone_extreme(const struct influx_run *r)
 {
@@ -123,7 +78,7 @@ find_need(const struct influx_run *r)
 static unsigned
 find_single_kinds(const struct influx_run *r)
 {
-    unsigned kinds = r->set->need == NEEDS_MESSAGES ? KIND_LONG | KIND_TEXT : KIND_LONG;
+    unsigned kinds = find_need(r) == NEEDS_MESSAGES ? KIND_LONG | KIND_TEXT : KIND_LONG;
     for (uint32_t i = 0; i < r->call_count; i++) {
         kinds |= r->call[i].types & (1u << TYPE_TEXT) ? KIND_TEXT : 0;
         kinds |= r->call[i].types & (1u << TYPE_ENDED) && r->input == INPUT_WRITTEN ? KIND_END : 0;
@@ -132,7 +87,7 @@ find_single_kinds(const struct influx_run *r)
 }
 
 static void
-ask_for_readings(struct influx_run *r, struct series_set *set)
+ask_for_readings(struct influx_run *r, struct series_query *q)
 {
     const struct span ms = span_common(r->window, r->portion.times);
     const struct span ns = span_common(
@@ -140,22 +95,20 @@ ask_for_readings(struct influx_run *r, struct series_set *set)
     bool is_only_last = plan_has_only(r, FUNCTION_LAST);
     bool needs_one_end =
         is_only_last || plan_has_only(r, FUNCTION_FIRST) || kept_rows_needed(r) > 0;
-    memcpy(set->field, r->field, r->field_count * sizeof *r->field);
-    set->has_flat_names = true;
-    set->field_count    = r->field_count;
-    set->range = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
-    set->from_lead_ns  = (uint32_t)((MS_NS - ns.from % MS_NS) % MS_NS);
-    set->until_lead_ns = (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
-    set->need          = find_need(r);
-    set->single_kinds  = find_single_kinds(r);
-    set->points_max    = INFLUX_KEPT_MAX;
-    set->shows_ns      = r->query->request.epoch_ns < MS_NS;
-    set->is_backward   = is_only_last || portions_go_backward(r);
-    set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? fold_has_enough : NULL;
+    q->field         = r->field;
+    q->match         = MATCH_FLAT_NAME;
+    q->field_count   = r->field_count;
+    q->range         = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+    q->from_lead_ns  = (uint32_t)((MS_NS - ns.from % MS_NS) % MS_NS);
+    q->until_lead_ns = (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
+    q->need          = find_need(r);
+    q->single_kinds  = find_single_kinds(r);
+    q->shows_ns      = r->query->request.epoch_ns < MS_NS;
+    q->is_backward   = is_only_last || portions_go_backward(r);
+    r->fold.has_enough = needs_one_end && q->need == NEEDS_MESSAGES ? fold_has_enough : NULL;
 }
 
-/* Returns false if the statement does not have this input.  A written point may have any time,
- * whenever its message came. */
+/* Returns false if the statement does not have this input. */
 static bool
 begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input input)
 {
@@ -164,49 +117,33 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
     r->input        = input;
     if (!r->filter[input].p || !influx_charge(r, STEPS_A_READ))
         return false;
-    struct series_set *set = r->set = mem_new(sizeof *set);
-    set->grid =
+    struct series_query q = {r->filter[input], .range = SPAN_ALL, .rules = r->query->request.rules,
+                             .need = NEEDS_NAMES};
+    q.grid =
         r->grid.step_ms > 0 ? r->grid : (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
-    set->range = SPAN_ALL;
-    set->rules = r->query->request.rules;
-    set->need  = NEEDS_NAMES;
-    if (set->rules)
-        blob_keep(set->rules);
+    q.probe = !probes_log ? PROBE_NONE : stage == STAGE_NEWEST ? PROBE_NEWEST : PROBE_LOG;
+    fold_connect(r);
     if (stage > STAGE_PLAN)
-        ask_for_readings(r, set);
-    fold_connect(r, set);
+        ask_for_readings(r, &q);
     r->found       = SPAN_NONE;
     r->found_count = 0;
-    r->is_in_log   = false;
 
-    r->read = (struct range){
-        .filter          = &r->filter[input],
-        .filter_count    = 1,
-        .since           = input == INPUT_MQTT ? (struct wall){set->range.from} : RANGE_NO_SINCE,
-        .until           = input == INPUT_MQTT ? (struct wall){set->range.until} : RANGE_NO_UNTIL,
-        .is_backward     = probes_log && set->is_backward,
-        .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
-        .is_continuation = true,
-        .brief_bytes     = READING_BODY_BYTES_MAX,
-        .source_ctx      = set,
-        .source          = series_source(set->rules && !probes_log)};
+    r->source               = source_new(&q, &r->fold);
+    r->read                 = source_range(r->source);
+    r->read.is_continuation = true;
     return true;
 }
 
 static void
 end_read(struct influx_run *r)
 {
-    if (r->set->outcome != SERIES_OK && !r->is_disordered && r->portion.state != PORTION_TOO_LARGE)
-        influx_fail(r,
-                    "max-select-point limit exceeded: more than %d points; shorten the range, "
-                    "choose fewer series, or use a longer GROUP BY time()",
-                    INFLUX_KEPT_MAX);
-    if (r->set->need == NEEDS_NAMES) { /* the next stage judges topics in another way */
+    influx_hold_memory(r);                      /* the source may have stopped for lack of room */
+    if (r->source->query.need == NEEDS_NAMES) { /* the next stage judges topics in another way */
         map_fini(&r->verdicts);
         map_init(&r->verdicts);
     }
-    fold_settle(r);
-    fetch_free_set(r);
+    source_free(r->source);
+    r->source = NULL;
 }
 
 /* ---- stages ---- */
@@ -325,7 +262,7 @@ continue_reading(struct influx_run *r)
 bool
 fetch_advance(struct influx_run *r)
 {
-    if (r->set)
+    if (r->source)
         end_read(r);
     switch (influx_has_failed(r) ? STAGE_WRITE : r->stage) {
     case STAGE_BEGIN:

@@ -123,7 +123,6 @@ fold_clear(struct influx_run *r)
         mem_free(g->cells);
         *g = (struct influx_group){g->series, .input = g->input};
     }
-    kept_rows_clear(r, &r->logged);
     arena_fini(&r->selected_rows);
     r->query->shared->array_bytes -= count_cells_bytes(r) * r->used_group_count;
     r->settled_bytes    = 0;
@@ -187,29 +186,13 @@ fold_add(struct influx_run *r, struct influx_series *s, int64_t ns,
     r->found_count++;
 }
 
-void
-fold_settle(struct influx_run *r)
-{
-    size_t count = kept_rows_sort(r, &r->logged);
-    r->query->shared->kept_count -= count * r->field_count; /* they only move to their groups */
-    for (size_t i = 0; i < count; i++) {
-        const struct influx_row *row = kept_rows_at(r, &r->logged, i);
-        fold_add(r, row->series, row->ns, row->value);
-    }
-    r->row_bytes -= r->logged.n;
-    buf_reset(&r->logged);
-    kept_rows_clear(r, &r->logged);
-    r->recent = NULL;
-}
+/* ---- the callbacks for the source ---- */
 
-/* ---- the callbacks of a set ---- */
-
-/* Any outcome but SERIES_OK ends the read. */
 static void
-report_to_set(struct influx_run *r)
+report_to_source(struct influx_run *r)
 {
     if (!influx_hold_memory(r) || r->is_disordered || r->portion.state == PORTION_TOO_LARGE)
-        r->set->outcome = SERIES_TOO_MANY_POINTS;
+        r->fold.is_stopped = true;
 }
 
 /* Home Assistant sends these instead of a number.  As values, they would make Grafana take the
@@ -239,7 +222,7 @@ convert_reading(struct influx_run *r, const struct reading *reading, enum influx
 }
 
 static void
-on_sample(void *run, struct str topic, const struct sample *sample,
+on_sample(void *run, const struct feed *feed, const struct sample *sample,
           const struct reading *const *readings)
 {
     struct influx_run *r           = run;
@@ -249,12 +232,10 @@ on_sample(void *run, struct str topic, const struct sample *sample,
         r->value[i] = readings[i] ? convert_reading(r, readings[i], r->field_type[i]) : VALUE_NONE;
         has_reading |= readings[i] != NULL;
     }
-    struct influx_series *s = has_reading ? find_series(r, topic) : NULL;
-    if (s && sample->is_point && r->is_in_log)
-        kept_rows_append(r, &r->logged, &(struct influx_row){ns, s, r->serial++, true}, r->value);
-    else if (s)
+    struct influx_series *s = has_reading ? find_series(r, feed->leg.to) : NULL;
+    if (s)
         fold_add(r, s, ns, r->value);
-    report_to_set(r);
+    report_to_source(r);
 }
 
 /* Puts the mean of a bare row into r->value, and returns true if that meets the condition. */
@@ -262,7 +243,7 @@ static bool
 judge_bare_row(struct influx_run *r, const struct influx_series *s, const struct series_sum *sum)
 {
     const struct summary *v = &sum->values;
-    if (r->set->need == NEEDS_MESSAGES && r->window.from == -FAR_MS)
+    if (r->source->query.need == NEEDS_MESSAGES && r->window.from == -FAR_MS)
         influx_warn(r, WARNING_ROWS,
                     "some single readings of this range are gone, so the rows of 5 minutes or of "
                     "an hour stand for them: the option readings keeps them for longer");
@@ -296,18 +277,18 @@ add_sum(struct influx_run *r, struct influx_series *s, struct influx_group *g,
 }
 
 static void
-on_sum(void *run, struct str topic, const struct series_sum *sum)
+on_sum(void *run, const struct feed *feed, const struct series_sum *sum)
 {
     struct influx_run    *r = run;
-    struct influx_series *s = r->is_selected[sum->field] ? find_series(r, topic) : NULL;
-    if (s && r->set->outcome == SERIES_OK) { /* a scan that has stopped takes rows for bare ones */
+    struct influx_series *s = r->is_selected[sum->field] ? find_series(r, feed->leg.to) : NULL;
+    if (s) {
         bool counts = sum->values.count > 0 &&
                       (sum->kind == SUM_EXACT || judge_bare_row(r, s, sum)) &&
                       (sum->kind != SUM_REST || !condition_has_fields(r));
         for (uint32_t i = 0; i < s->group_count; i++)
             add_sum(r, s, s->group[i], sum, counts);
     }
-    report_to_set(r);
+    report_to_source(r);
 }
 
 static void
@@ -375,13 +356,15 @@ fold_has_enough(void *run, struct str topic)
 }
 
 void
-fold_connect(struct influx_run *r, struct series_set *set)
+fold_connect(struct influx_run *r)
 {
-    set->on_name      = sources_note_name;
-    set->on_sample    = on_sample;
-    set->on_sum       = on_sum;
-    set->on_clear     = on_clear;
-    set->find_last_ms = find_last_ms;
-    set->ctx          = r;
-    report_to_set(r);
+    r->fold   = (struct series_fold){r,
+                                     on_sample,
+                                     on_sum,
+                                     sources_note_name,
+                                     on_clear,
+                                     .find_last_ms = find_last_ms,
+                                     .room         = r->query->request.room};
+    r->recent = NULL;
+    report_to_source(r);
 }

@@ -56,15 +56,16 @@ influx_hold_memory(struct influx_run *r)
     const struct influx_shared *all   = q->shared;
     size_t                      bytes = sizeof *q->script + q->request.text.n +
                    q->script->owned.n / sizeof(void *) * sizeof(struct influx_node) +
-                   all->names_bytes + all->array_bytes + all->source_bytes +
-                   all->cell_count * CELL_BYTES;
+                   all->names_bytes + all->array_bytes + all->cell_count * CELL_BYTES;
     bytes += r->portion.state == PORTION_WHOLE
                  ? q->out.cap
                  : (size_t)time_max((int64_t)q->out.cap, INT64_C(4) * INFLUX_PIECE_BYTES);
     for (const struct influx_run *at = q->run; at; at = at->parent)
         bytes += 2 * at->row_bytes + at->settled_bytes + at->stream_bytes +
                  at->verdicts.table.cap * sizeof(struct map_slot);
-    if (!influx_has_failed(r) && !query_room_hold(q->request.room, bytes))
+    r->fold.bytes = bytes;
+    if (!influx_has_failed(r) && (q->request.room->denied_bytes > 0 ||
+                                  !query_room_hold(q->request.room, bytes + r->fold.source_bytes)))
         influx_fail(r,
                     query_room_is_too_large(q->request.room) ? QUERY_TOO_LARGE : QUERY_CROWDED_OUT);
     return !influx_has_failed(r);
@@ -120,7 +121,7 @@ free_run(struct influx_run *r)
                                      &r->list};
     for (uint32_t i = 0; i < r->child_count; i++)
         free_run(r->child[i]);
-    fetch_free_set(r);
+    source_free(r->source);
     fold_clear(r);
     for (size_t i = 0; i < sizeof tables / sizeof(struct influx_names *); i++)
         names_clear(r, tables[i]);
@@ -208,6 +209,8 @@ static bool
 continue_statement(struct influx_query *q)
 {
     bool is_done = q->top->statement->kind == STATEMENT_CREATE;
+    if (q->run->source && !source_finish(q->run->source))
+        return false;
     while (!is_done && q->run->stage != STAGE_WRITE && !influx_has_failed(q->run))
         if (fetch_advance(q->run))
             return true;

@@ -1,8 +1,8 @@
 /* query.h - answers a request in InfluxQL, as InfluxDB 1.x would (docs/reference/INFLUXQL.md).
  *
  * A query is no engine of its own.  It translates its statements into reads of front/range.h, most
- * of them with a set of series, and writes their results as InfluxDB's JSON.  The caller repeats
- * two steps until no read is left:
+ * of them with a source of readings, and writes their results as InfluxDB's JSON.  The caller
+ * repeats two steps until no read is left:
  *
  *     1. It calls influx_query_work() until that returns true.
  *     2. It runs the read of influx_query_next_read(), with influx_query_visit() as its visitor.

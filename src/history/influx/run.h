@@ -24,7 +24,7 @@
 #include "history/influx/query.h"
 #include "history/influx/value.h"
 #include "history/decode/influx_topic.h"
-#include "history/series/series.h"
+#include "history/store/source.h"
 
 #include <math.h>
 
@@ -329,17 +329,16 @@ struct influx_run {
     struct span        times_ns; /* `own_ns`, within the times that the parent reads */
     struct span        window;   /* the milliseconds that a probe has left */
     struct range       read;
-    struct series_set *set;
+    struct source     *source;
+    struct series_fold fold;
     uint32_t           read_count, reach;
     enum influx_input  input;
-    bool               is_in_log; /* the read is past the statistics */
 
     /* fold.c */
     struct influx_names   groups;      /* by measurement and the values of their tags */
     struct influx_names   word_fields; /* by MQTT topic; only for a plain SELECT */
     struct influx_series *recent;
-    struct influx_value  *value;  /* of the current sample, by field */
-    struct buf            logged; /* rows of points from the log, which may replace each other */
+    struct influx_value  *value; /* of the current sample, by field */
     uint32_t              used_group_count, serial, found_count;
     struct span           found;         /* the times that a probe of the log has seen */
     bool                  is_disordered; /* integral() needs another read, which keeps rows */
@@ -379,7 +378,7 @@ struct influx_shared {
     struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];
     uint32_t               pattern_count;
     struct influx_names    texts; /* owns the texts of kept values */
-    size_t                 names_bytes, cell_count, kept_count, array_bytes, source_bytes;
+    size_t                 names_bytes, cell_count, kept_count, array_bytes;
     bool                   is_partial; /* a limit has kept names out of a list */
 };
 
@@ -531,7 +530,6 @@ bool fetch_advance(struct influx_run *r);
 bool fetch_visit(struct influx_run *r, const struct entry *e);
 /* Returns the nanoseconds that calls with this reach cover; both bounds are inclusive. */
 struct span fetch_times_ns(const struct influx_run *r, int64_t reach);
-void        fetch_free_set(struct influx_run *r);
 
 /* ---- portions.c ---- */
 
@@ -549,13 +547,11 @@ bool portions_read_more_times(struct influx_run *r);
 
 /* ---- fold.c ---- */
 
-/* Sets the callbacks of a set. */
-void fold_connect(struct influx_run *r, struct series_set *set);
+/* Prepares r->fold for a read. */
+void fold_connect(struct influx_run *r);
 /* Adds a sample of a series that the condition allows.  It has a value for each field. */
 void fold_add(struct influx_run *r, struct influx_series *s, int64_t ns,
               const struct influx_value *values);
-/* Call it after each read. */
-void fold_settle(struct influx_run *r);
 /* Returns true if a read from one end of the range has found all that the topic's groups need. */
 bool fold_has_enough(void *run, struct str topic);
 /* Frees all rows, and the cells that are not settled. */

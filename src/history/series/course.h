@@ -91,6 +91,13 @@ courses_are_full(const struct courses *set)
     return set->item_count > COURSES_ITEMS_MAX;
 }
 
+/* Includes the spare room of the lists. */
+static inline size_t
+courses_bytes(const struct courses *set)
+{
+    return set->item_count * 2 * sizeof(struct hold);
+}
+
 /* The first returns NULL if there is no such course, and the second adds it. */
 struct course *courses_find(const struct courses *set, struct str topic, uint32_t field);
 struct course *courses_open(struct courses *set, struct str topic, uint32_t field);

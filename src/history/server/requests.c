@@ -6,6 +6,7 @@
 #include "core/topics/filters.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "history/server/query_budget.h"
 #include "history/server/statistics.h"
 #include "front/take.h"
 #include "server/access/rights.h"
@@ -90,8 +91,10 @@ server_list_series(struct conn *c, struct str filter, struct str from, struct se
 
 /* ---- exports ---- */
 
+/* A page fits into a seat of the budget for queries. */
 struct export_job {
     struct statistics_job job;
+    struct query_ticket   ticket;
     uint64_t              conn;
     export_done          *done;
     struct readable       readable;
@@ -99,6 +102,31 @@ struct export_job {
     struct export_page    page;
     enum err              err;
 };
+
+static void
+start_export(struct query_ticket *t, struct conn *c)
+{
+    struct export_job *j = LIST_OF(t, struct export_job, ticket);
+    if (conn_server(c)->life == LIFE_CLOSED) {
+        t->drop(t);
+        return;
+    }
+    if (!conn_may_read_all(c, j->filter))
+        j->readable = rights_share_reading(c, &j->filter, 1);
+    conn_server(c)->statistician->client_job_count++;
+    statistician_submit_after_batches(conn_server(c), &j->job);
+}
+
+static void
+free_export(struct query_ticket *t)
+{
+    struct export_job *j = LIST_OF(t, struct export_job, ticket);
+    readable_drop(&j->readable);
+    buf_fini(&j->page.blocks);
+    buf_fini(&j->page.bookmark);
+    query_ticket_leave(t);
+    mem_free(j);
+}
 
 static void
 run_export(struct statistics_job *job, struct statistics *st)
@@ -119,10 +147,7 @@ on_exported(struct statistics_job *job, struct server *s)
                                            buf_str(&j->page.bookmark), j->page.bare});
         conn_count_unsent(c);
     }
-    readable_drop(&j->readable);
-    buf_fini(&j->page.blocks);
-    buf_fini(&j->page.bookmark);
-    mem_free(j);
+    free_export(&j->ticket);
 }
 
 enum err
@@ -141,10 +166,8 @@ server_export_readings(struct conn *c, struct str filter, struct span times, str
     j->page.times           = times;
     j->filter               = str_copy(&text, filter);
     CHECK(buf_add(&j->page.bookmark, bookmark) == ERR_OK);
-    if (!conn_may_read_all(c, filter))
-        j->readable = rights_share_reading(c, &filter, 1);
-    s->statistician->client_job_count++;
-    statistician_submit_after_batches(s, &j->job);
+    j->ticket = (struct query_ticket){.start = start_export, .drop = free_export};
+    query_ticket_enter(&j->ticket, c);
     return ERR_OK;
 }
 

@@ -360,6 +360,14 @@ ageing_has_no_room(const struct statistics *st)
     return limit > 0 && st->row_bytes + (was_full ? estimate_day_of_rows(st) : 0) >= limit;
 }
 
+bool
+ageing_is_near_limit(const struct statistics *st)
+{
+    int64_t limit = find_blocks_limit(st);
+    return st->blocks_warning_at_ms > 0 ||
+           (limit > 0 && st->file_bytes > limit - limit / 8 - BLOCK_BYTES_MAX);
+}
+
 uint64_t
 ageing_readings_days(const struct statistics *st)
 {

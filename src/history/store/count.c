@@ -12,6 +12,7 @@
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
 #include "history/store/kinds.h"
+#include "history/store/points.h"
 
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
 enum { CACHE_LINE_BYTES = 64 };
@@ -299,15 +300,11 @@ count_block(struct statistics *st, struct str topic, struct samples *list, struc
                       content > 0 && measure_content(list) == content ? packed : STR(""));
 }
 
-/* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
- * behind, so the point gets a later time for its message. */
 static void
 count_points(struct statistics *st, const struct entry *e, enum sample_source source)
 {
-    const struct str topic    = reading_find_header(e->headers, STR(POINTS_TOPIC_HEADER));
-    struct samples   list     = {0};
-    struct str       rest     = e->body, block;
-    uint32_t         position = 0;
+    const struct str     topic = reading_find_header(e->headers, STR(POINTS_TOPIC_HEADER));
+    struct points_reader r     = {e, find_point_message_ms(st, e, -FAR_MS), .coder = st->coder};
     if (topic_problem(topic))
         return;
     bool is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
@@ -315,28 +312,17 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
     derive_waiting_rows(st, topic);
     st->derived = (struct points_result){
         .id = e->mark, .key = hash64(e->headers), .kept_from_ms = st->state.kept_from_ms};
-    for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
-                    block_decode(st->coder, block, (struct field_choice){0}, &list) == ERR_OK;
-         i++) {
-        for (struct sample *s = list.at; s < list.at + list.count; s++) {
-            s->position   = position++;
-            s->id         = e->mark;
-            s->lamport    = e->lamport;
-            s->message_ms = find_point_message_ms(st, e, s->ms);
-            s->expires_ms = 0;
-            s->delayed_id = (struct mark){0};
-            s->is_point   = true;
+    while (points_read_block(&r)) {
+        for (struct sample *s = r.list.at; s < r.list.at + r.list.count; s++) {
             if (is_new && !is_kept(st, s->ms))
                 warn_of_readings(st, topic, count_values(s), TOO_OLD);
             st->derived.excluded_count += !is_counted && count_values(s) > 0;
         }
         if (is_counted)
-            count_block(st, topic, &list, STR(""));
+            count_block(st, topic, &r.list, STR(""));
         else
-            st->derived.refused_count += list.count;
-        samples_reset(&list);
+            st->derived.refused_count += r.list.count;
     }
-    samples_fini(&list);
     derive_waiting_rows(st, topic);
     st->points_results[st->points_count++ % POINTS_RESULTS] = st->derived;
 }

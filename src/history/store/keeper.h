@@ -580,6 +580,9 @@ struct scan {
     struct sample  next; /* the next window begins here; only its order counts */
     bool           has_begun;
     int64_t        whole_block; /* the id of a block that has exactly the window's samples, or 0 */
+
+    const struct held_topic
+        *held; /* NULL, or further blocks; with them, `st` and `t` may be NULL */
 };
 
 /* Moves to the next window, which is never empty.  Returns false at the end. */
@@ -640,9 +643,11 @@ bool ageing_work(struct statistics *st);
 /* Removes some blocks if the file is too large.  Returns false if it is not, or has no blocks. */
 bool ageing_limit_blocks(struct statistics *st);
 /* The first measures what the second needs for statistics_status.readings_days. */
-void               ageing_forecast(struct statistics *st);
-uint64_t           ageing_readings_days(const struct statistics *st);
-bool               ageing_has_no_room(const struct statistics *st);
+void     ageing_forecast(struct statistics *st);
+uint64_t ageing_readings_days(const struct statistics *st);
+bool     ageing_has_no_room(const struct statistics *st);
+/* Returns true if blocks may have gone early for lack of room. */
+bool               ageing_is_near_limit(const struct statistics *st);
 enum readings_room ageing_find_room(const struct statistics *st);
 
 /* ---- applied.c ---- */

@@ -7,7 +7,7 @@
 #ifndef STORE_STATISTICS_KINDS_H
 #define STORE_STATISTICS_KINDS_H
 
-#include "history/series/series.h"
+#include "history/series/series_query.h"
 #include "history/store/keeper.h"
 
 /* A field that has a series gets its note even beyond these limits. */

@@ -40,3 +40,30 @@ points_check_page(struct str bytes, struct points_page *page)
     block_coder_free(coder);
     return is_valid && bytes.n == 0;
 }
+
+/* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
+ * behind, so the point gets a later time for its message. */
+bool
+points_read_block(struct points_reader *r)
+{
+    const struct entry *e    = r->message;
+    struct str          rest = str_cut(e->body, r->read_bytes, e->body.n), block;
+    samples_reset(&r->list);
+    if (r->block_count++ == POINTS_BLOCKS_MAX || !varint_take_text(&rest, &block) ||
+        block_decode(r->coder, block, r->fields, &r->list) != ERR_OK) {
+        samples_fini(&r->list);
+        return false;
+    }
+    r->read_bytes = e->body.n - rest.n;
+    for (struct sample *s = r->list.at; s < r->list.at + r->list.count; s++)
+        *s = (struct sample){s->ms,
+                             s->ns,
+                             r->position++,
+                             e->mark,
+                             e->lamport,
+                             time_max(r->message_ms, s->ms - READING_AHEAD_MS),
+                             .is_point = true,
+                             s->count,
+                             s->reading};
+    return true;
+}

@@ -20,4 +20,19 @@ struct points_page {
 /* Decodes all blocks.  Returns false if the page is malformed, or exceeds a limit. */
 bool points_check_page(struct str bytes, struct points_page *page);
 
+/* Reads the message of an import.  Zero it, and set the first group of members. */
+struct points_reader {
+    const struct entry *message;
+    int64_t             message_ms;
+    struct block_coder *coder;
+    struct field_choice fields;
+
+    struct samples list; /* the points of the current block, with the message's id */
+    uint32_t       block_count, position;
+    size_t         read_bytes;
+};
+
+/* Moves to the next block.  After the last, it frees the list and returns false. */
+bool points_read_block(struct points_reader *r);
+
 #endif

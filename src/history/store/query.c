@@ -12,29 +12,29 @@ enum {
     SLICE_WORK = 16000,
     /* Topics that lack the fields only add to `skipped`, which ends after this much work. */
     IDLE_WORK_MAX = 2000000 * ROW_WORK,
-    PERIOD_BLOCKS = 2, /* for a set that may need only a few readings of one topic */
+    PERIOD_BLOCKS = 2, /* for a fold that may need only a few readings of one topic */
 };
 
 enum query_phase { QUERY_NEW, QUERY_CHOOSING, QUERY_READING, QUERY_DONE };
 
-struct chosen_topic {
-    int64_t       id;        /* first, for keeper_compare_numbers() */
-    struct claim *claim;     /* NULL if the topic is not read */
-    bool          is_idle;   /* it lacks the fields */
-    uint32_t      leg_index; /* a renamed topic is chosen once for each leg */
+struct chosen_feed {
+    struct feed   feed;
+    struct claim *claim;
+    struct span   days;    /* in which it may have readings */
+    bool          is_idle; /* it lacks the fields */
 };
 
 struct statistics_query {
-    struct topic_choice topics;
-    struct series_set  *set;
-    struct query_part   part;
+    struct source    *source;
+    struct query_part part;
 
-    enum query_phase     phase;
-    uint64_t             opening; /* of the file, whose ids mean nothing after a rollback */
-    struct chosen_topic *chosen;  /* sorted by id */
-    size_t               count, next;
-    struct span          period, rest; /* the latter has the times after it, in the query's order */
-    uint64_t             idle_work;
+    enum query_phase phase;
+    uint64_t         opening; /* of the file, whose ids mean nothing after a rollback */
+    struct buf  ids, feeds;   /* of the matching topics, and of struct chosen_feed; sorted by id */
+    size_t      count, next;  /* in the first list while choosing, and then in the second */
+    struct span period, rest; /* the latter has the times after it, in the query's order */
+    struct span held;         /* the times of the held samples of all feeds */
+    uint64_t    idle_work;
 };
 
 /* Returns NULL if the topic has been removed.  Its rows have all readings of its blocks. */
@@ -49,25 +49,11 @@ find_topic(struct statistics *st, int64_t id)
 
 /* ---- choosing the topics ---- */
 
-/* Figures also need the last reading before their range. */
-static struct leg
-begin_legs(const struct statistics_query *q, const struct kept_topic *t)
-{
-    return (struct leg){
-        t->name, .times.from = q->set->need == NEEDS_FIGURES ? -FAR_MS : series_times(q->set).from};
-}
-
 static void
-list_topic(const struct statistics_query *q, const struct kept_topic *t, struct buf *list)
+list_topic(struct statistics_query *q, const struct kept_topic *t)
 {
-    struct chosen_topic chosen = {.id = t->messages.id};
-    const struct str    bytes  = {(const uint8_t *)&chosen, sizeof chosen};
-    if (series_is_renamed(q->set, t->name))
-        for (struct leg leg = begin_legs(q, t);
-             renames_next_leg(q->set->renames, &leg, q->set->range.until); chosen.leg_index++)
-            CHECK(buf_add(list, bytes) == ERR_OK);
-    else if (filter_match(q->topics.filter, t->name))
-        CHECK(buf_add(list, bytes) == ERR_OK);
+    if (filter_match(q->source->query.filter, t->name) || source_feeds(q->source, t->name).renames)
+        buf_append(&q->ids, (struct str){(const uint8_t *)&t->messages.id, sizeof(int64_t)});
 }
 
 /* Each written point has a reading, so only a rule or a limit keeps its topic out.  Searching the
@@ -86,172 +72,162 @@ has_all_written_topics(const struct statistics *st)
 static void
 begin_query(struct statistics_query *q, struct statistics *st)
 {
-    struct remainder *r = q->part.remainder;
-    r->kept_from_ms     = st->state.kept_from_ms;
-    r->has_all_topics   = influx_topic_has_prefix(q->topics.filter) && has_all_written_topics(st);
-    CHECK(vector_copy(&r->cursor, &st->cursor) == ERR_OK);
-    ids_unite(&r->decoded, &st->seen);
-    ids_subtract(&r->decoded, &st->lacking);
-    if (st->state.is_rereading && q->set->need == NEEDS_MESSAGES)
-        ids_unite(&r->unread, &st->lacking);
+    const struct series_query *asked = &q->source->query;
+    const struct saved_state  *state = &st->state;
+    struct planner            *p     = &q->source->planner;
+    p->kept_from_ms                  = state->kept_from_ms;
+    p->dropped                       = span_common(series_query_times(asked),
+                                                   (struct span){state->aged_ms - state->keep_ms, state->kept_from_ms});
+    p->has_all_topics = influx_topic_has_prefix(asked->filter) && has_all_written_topics(st) &&
+                        span_is_empty(p->dropped);
+    CHECK(vector_copy(&p->cursor, &st->cursor) == ERR_OK);
+    ids_unite(&p->decoded, &st->seen);
+    ids_subtract(&p->decoded, &st->lacking);
+    if (q->source->round != ROUND_SECOND && (state->is_rereading || ageing_is_near_limit(st))) {
+        p->gaps = (struct span){state->is_rereading ? -FAR_MS : st->blocks_from_ms, FAR_MS};
+        p->lacks_texts =
+            state->is_rereading && st->lacking.count > 0 && asked->need == NEEDS_MESSAGES;
+    }
 
-    q->part.st           = st;
-    q->part.is_rereading = st->state.is_rereading != 0;
-    q->phase             = QUERY_CHOOSING;
-    q->opening           = st->opening;
-    q->rest = span_common(series_times(q->set), (struct span){r->kept_from_ms, FAR_MS});
-
-    struct buf list = {0};
-    if (!filter_is_literal(q->topics.filter) || q->set->renames) {
+    q->part    = (struct query_part){st, q->source, .grid = asked->grid};
+    q->phase   = QUERY_CHOOSING;
+    q->opening = st->opening;
+    q->rest    = span_common(series_query_times(asked), (struct span){p->kept_from_ms, FAR_MS});
+    if (!filter_is_literal(asked->filter) || q->source->renames) {
         TOPICS_EACH (t, st)
-            list_topic(q, t, &list);
-    } else if (catalog_topic(st, q->topics.filter)) {
-        list_topic(q, catalog_topic(st, q->topics.filter), &list);
+            list_topic(q, t);
+    } else if (catalog_topic(st, asked->filter)) {
+        list_topic(q, catalog_topic(st, asked->filter));
     }
-    q->count  = list.n / sizeof *q->chosen;
-    q->chosen = mem_resize(list.p, list.n + sizeof *q->chosen);
-    qsort(q->chosen, q->count, sizeof *q->chosen, keeper_compare_numbers);
-}
-
-/* Returns true if the set wants a field of the current leg that has no series. */
-static bool
-leg_lacks_a_field(const struct statistics_query *q, struct kept_topic *t)
-{
-    const struct series_set *set                             = q->set;
-    const struct renames    *renames                         = set->leg ? set->renames->all : NULL;
-    bool                     is_settled[SERIES_NO_FIELD + 1] = {[SERIES_NO_FIELD] = true};
-    for (const struct kept_series *s = t->messages.next; s; s = s->next)
-        is_settled[series_field_index(set, s->field)] = true;
-    for (uint32_t i = 0; i < set->field_count; i++)
-        if (!is_settled[set->leg ? series_field_index(set, set->field[i]) : i])
-            return true;
-    for (uint32_t i = 0; renames && !set->merges_fields && i < renames->count; i++) {
-        const struct str old = renames->at[i].from.field;
-        if (old.p && series_field_index(set, old) != SERIES_NO_FIELD &&
-            !catalog_series(q->part.st, t, old))
-            return true;
-    }
-    return false;
+    q->count = q->ids.n / sizeof(int64_t);
+    if (q->count > 1)
+        qsort(q->ids.p, q->count, sizeof(int64_t), keeper_compare_numbers);
 }
 
 /* A field that a limit has kept out of the statistics comes from the log, with its whole topic. */
 static bool
 lacks_a_field(const struct statistics_query *q, struct kept_topic *t)
 {
-    bool lacks = false;
-    if (!series_is_renamed(q->set, t->name))
-        return leg_lacks_a_field(q, t);
-    for (struct leg leg = begin_legs(q, t);
-         !lacks && renames_next_leg(q->set->renames, &leg, q->set->range.until);) {
-        series_enter_leg(q->set, &leg);
-        lacks = leg_lacks_a_field(q, t);
-        series_enter_leg(q->set, NULL);
+    const struct series_query *asked = &q->source->query;
+    for (struct feed f = source_feeds(q->source, t->name); feed_next(&f, q->rest);) {
+        bool is_settled[SERIES_NO_FIELD + 1] = {[SERIES_NO_FIELD] = true};
+        for (const struct kept_series *s = t->messages.next; s; s = s->next)
+            is_settled[feed_find_field(&f, s->field)] = true;
+        for (uint32_t i = 0; i < asked->field_count; i++)
+            if (!is_settled[f.renames ? feed_find_field(&f, asked->field[i]) : i])
+                return true;
+        for (uint32_t i = 0; f.renames && asked->match != MATCH_ANY && i < f.renames->all->count;
+             i++) {
+            const struct str old = f.renames->all->at[i].from.field;
+            if (old.p && feed_find_field(&f, old) != SERIES_NO_FIELD &&
+                !catalog_series(q->part.st, t, old))
+                return true;
+        }
     }
-    return lacks;
+    return false;
 }
 
-/* Returns the days of the topic's series that the set needs for the rest of the query. */
+/* Returns the days of the topic's series that the fold needs for the rest of the query. */
 static struct span
-find_needed_days(const struct statistics_query *q, struct kept_topic *t)
+find_needed_days(const struct statistics_query *q, const struct feed *f, struct kept_topic *t)
 {
     struct span days = SPAN_NONE;
     SERIES_EACH (s, t)
-        if (query_part_find_field(q->set, s, q->rest) != SERIES_NO_FIELD)
+        if (query_part_find_field(f, s, q->rest) != SERIES_NO_FIELD)
             days = span_hull(days, series_days(s));
     KINDS_EACH (k, t)
-        if (query_part_find_kinds(q->set, t, k, q->rest) != SERIES_NO_FIELD)
+        if (query_part_needs_kinds(f, k, q->rest))
             days = span_hull(days, k->days);
-    return span_common(days, series_leg_times(q->set));
-}
-
-static void
-name_series(const struct series_set *set, const struct claim *claim, struct str path,
-            unsigned kinds)
-{
-    if (series_rename_path(set, &path))
-        set->on_name(set->ctx, claim->topic, path, kinds);
+    return span_common(days, f->leg.times);
 }
 
 /* Until a repair ends, the catalog may have the names of deleted fields. */
 static void
-choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
+choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed chosen)
 {
-    struct series_set *set        = q->set;
-    struct kept_topic *t          = find_topic(q->part.st, chosen->id);
-    bool               is_renamed = t && series_is_renamed(set, t->name);
-    q->part.work += STATEMENT_WORK;
-    q->part.remainder->has_all_topics &= t && !t->stale && !t->is_partial;
-    if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
-        !q->topics.allows(q->topics.ctx, t->name) || (t->is_partial && lacks_a_field(q, t)))
-        return;
-    bool has_names = !repair_is_due(t, SPAN_ALL);
-    if (set->need == NEEDS_NAMES && !has_names)
-        return;
-    struct leg leg = begin_legs(q, t);
-    for (uint32_t i = 0; is_renamed && i <= chosen->leg_index; i++)
-        (void)renames_next_leg(set->renames, &leg, set->range.until);
-    chosen->claim = remainder_claim(q->part.remainder, &leg, chosen->id);
-    remainder_enter_claim(q->part.remainder, chosen->claim);
-    chosen->is_idle = true;
+    const struct feed     *f            = &chosen.feed;
+    const enum series_need need         = f->query->need;
+    const bool             names_fields = need == NEEDS_ALL && !repair_is_due(t, SPAN_ALL);
     for (const struct kept_series *s = t->messages.next; s; s = s->next) {
-        chosen->is_idle &= series_field_index(set, s->field) == SERIES_NO_FIELD;
-        if (set->need == NEEDS_NAMES &&
-            !(influx_topic_has_prefix(t->name) && kinds_find(q->part.st, t, s->field)))
-            name_series(set, chosen->claim, s->field, KIND_NUMBER);
-        else if (set->need == NEEDS_ALL && has_names && span_meets(series_days(s), q->rest))
-            series_name_field(set, s->field);
+        chosen.is_idle &= feed_find_field(f, s->field) == SERIES_NO_FIELD;
+        if (need == NEEDS_NAMES
+                ? !(influx_topic_has_prefix(t->name) && kinds_find(q->part.st, t, s->field))
+                : names_fields && span_meets(series_days(s), q->rest))
+            feed_name(f, s->field, KIND_NUMBER);
         q->part.work += ROW_WORK;
     }
     KINDS_EACH (k, t)
-        if (set->need == NEEDS_NAMES)
-            name_series(set, chosen->claim, k->field, k->kinds);
+        if (need == NEEDS_NAMES)
+            feed_name(f, k->field, k->kinds);
         else
-            chosen->is_idle &= query_part_find_kinds(set, t, k, q->rest) == SERIES_NO_FIELD;
-    if (set->need == NEEDS_FIGURES) {
-        chosen->claim->times = query_figures_find_days(&q->part, t);
-        q->rest              = span_hull(q->rest, chosen->claim->times);
-    } else if (set->need != NEEDS_NAMES) {
-        chosen->claim->times = find_needed_days(q, t);
-    }
+            chosen.is_idle &= !query_part_needs_kinds(f, k, q->rest);
+    if (need == NEEDS_NAMES)
+        return;
+    chosen.days =
+        span_hull(chosen.days, need == NEEDS_FIGURES ? query_figures_find_days(&q->part, f, t)
+                                                     : find_needed_days(q, f, t));
+    chosen.claim->times = span_hull(chosen.claim->times, chosen.days);
+    buf_append(&q->feeds, (struct str){(const uint8_t *)&chosen, sizeof chosen});
+}
+
+static void
+choose_topic(struct statistics_query *q, int64_t id)
+{
+    struct source     *s = q->source;
+    struct kept_topic *t = find_topic(q->part.st, id);
+    q->part.work += STATEMENT_WORK;
+    s->planner.has_all_topics &= t && !t->stale && !t->is_partial;
+    if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
+        (s->allows && !s->allows(s->allows_ctx, t->name)) ||
+        (t->is_partial && lacks_a_field(q, t)) ||
+        (s->query.need == NEEDS_NAMES && repair_is_due(t, SPAN_ALL)))
+        return;
+    struct claim            *claim = planner_claim(&s->planner, t->name, id);
+    const struct held_topic *held  = held_find(&s->held, t->name);
+    s->planner.has_all_topics |= !s->renames && str_eq(s->query.filter, t->name);
+    const struct span times = held ? held->times : SPAN_NONE;
+    q->held                 = span_hull(q->held, times);
+    for (struct feed f = source_feeds(s, claim->topic);
+         feed_next(&f, series_query_times(&s->query));)
+        choose_feed(
+            q, t,
+            (struct chosen_feed){f, claim, span_common(times, f.leg.times), .is_idle = !held});
 }
 
 /* ---- periods ---- */
 
 static bool
-is_finished(struct statistics_query *q, const struct chosen_topic *chosen)
+is_finished(struct statistics_query *q, const struct chosen_feed *chosen)
 {
-    const struct series_set *set = q->set;
-    struct kept_topic       *t   = catalog_topic_by_id(q->part.st, chosen->id);
-    remainder_enter_claim(q->part.remainder, chosen->claim);
-    return !t || !span_meets(chosen->claim->times, q->rest) ||
+    const struct feed *f = &chosen->feed;
+    struct kept_topic *t = catalog_topic_by_id(q->part.st, chosen->claim->id);
+    return !t || !span_meets(chosen->days, q->rest) ||
            (chosen->is_idle && q->idle_work > IDLE_WORK_MAX) ||
-           (set->has_enough && set->has_enough(set->ctx, chosen->claim->topic)) ||
-           (set->need == NEEDS_LAST && span_is_empty(find_needed_days(q, t)));
+           (f->fold->has_enough && f->fold->has_enough(f->fold->ctx, f->leg.to)) ||
+           (f->query->need == NEEDS_LAST && !span_meets(q->held, q->rest) &&
+            span_is_empty(find_needed_days(q, f, t)));
 }
 
-/* Also shortens the rest to the times of the other topics. */
+/* Also shortens the rest to the times of the other feeds. */
 static void
-drop_finished_topics(struct statistics_query *q)
+drop_finished_feeds(struct statistics_query *q)
 {
-    const struct series_set *set   = q->set;
-    struct remainder        *r     = q->part.remainder;
-    struct span              times = SPAN_NONE, passed = SPAN_NONE;
-    size_t                   kept = 0;
+    struct source      *s     = q->source;
+    struct chosen_feed *all   = (void *)q->feeds.p;
+    struct span         times = SPAN_NONE, passed = SPAN_NONE;
     if (!span_is_empty(q->period))
-        passed = set->is_backward ? (struct span){q->period.from, FAR_MS}
-                                  : (struct span){-FAR_MS, q->period.until};
-    for (const struct chosen_topic *chosen = q->chosen; chosen < q->chosen + q->count; chosen++)
-        if (chosen->claim && is_finished(q, chosen)) {
-            chosen->claim->times = span_common(chosen->claim->times, passed);
-        } else if (chosen->claim) {
-            times             = span_hull(times, chosen->claim->times);
-            q->chosen[kept++] = *chosen;
+        passed = s->query.is_backward ? (struct span){q->period.from, FAR_MS}
+                                      : (struct span){-FAR_MS, q->period.until};
+    q->count = 0;
+    for (size_t i = 0; i < q->feeds.n / sizeof *all; i++, q->part.work++)
+        if (!is_finished(q, &all[i])) {
+            times           = span_hull(times, all[i].days);
+            all[q->count++] = all[i];
         }
-    if (set->has_enough && set->has_enough(set->ctx, STR("")))
-        r->times = span_common(r->times, passed);
-    q->part.work += q->count;
-    q->count = kept;
-    q->rest  = span_common(q->rest, times);
+    if (s->fold->has_enough && s->fold->has_enough(s->fold->ctx, STR("")))
+        s->planner.times = span_common(s->planner.times, passed);
+    q->feeds.n = q->count * sizeof *all;
+    q->rest    = span_common(q->rest, times);
 }
 
 /* Returns the first day from this one on that has rows, or a day beyond all readings. */
@@ -268,10 +244,11 @@ find_day_with_rows(struct statistics *st, int64_t day)
 static int64_t
 find_next_day(const struct statistics_query *q)
 {
-    struct statistics *st  = q->part.st;
-    int64_t            low = time_index(st->state.closed_until_ms, DAY_MS) + 1;
-    int64_t day = time_index(q->set->is_backward ? q->rest.until - 1 : q->rest.from, DAY_MS);
-    if (!q->set->is_backward)
+    struct statistics *st = q->part.st;
+    int64_t low = time_index(time_max(st->state.closed_until_ms, q->held.until), DAY_MS) + 1;
+    int64_t day =
+        time_index(q->source->query.is_backward ? q->rest.until - 1 : q->rest.from, DAY_MS);
+    if (!q->source->query.is_backward)
         return day > low ? find_day_with_rows(st, day) : day;
     while (low < day) {
         int64_t middle = day - (day - low) / 2;
@@ -290,7 +267,7 @@ shorten_period(struct statistics_query *q, const struct kept_topic *t)
     struct listed_block *list;
     q->period    = span_common(q->period, q->rest);
     size_t count = blocks_list(q->part.st, t, q->period, &list);
-    if (count > PERIOD_BLOCKS && q->set->is_backward)
+    if (count > PERIOD_BLOCKS && q->source->query.is_backward)
         q->period.from = time_max(q->period.from, list[count - PERIOD_BLOCKS].times.from);
     else if (count > PERIOD_BLOCKS)
         q->period.until = time_min(q->period.until, list[PERIOD_BLOCKS - 1].times.until);
@@ -301,30 +278,28 @@ shorten_period(struct statistics_query *q, const struct kept_topic *t)
 static void
 begin_period(struct statistics_query *q)
 {
-    drop_finished_topics(q);
-    series_enter_leg(q->set, NULL);
+    const struct chosen_feed *first = (void *)q->feeds.p;
+    drop_finished_feeds(q);
     q->next   = 0;
     q->period = q->count > 0 ? span_around(find_next_day(q) * DAY_MS, DAY_MS) : SPAN_NONE;
     q->phase  = span_meets(q->period, q->rest) ? QUERY_READING : QUERY_DONE;
-    if (q->phase == QUERY_READING && q->set->has_enough && q->count == 1)
-        shorten_period(q, catalog_topic_by_id(q->part.st, q->chosen->id));
-    if (q->set->is_backward)
+    if (q->phase == QUERY_READING && q->source->fold->has_enough && q->count == 1)
+        shorten_period(q, catalog_topic_by_id(q->part.st, first->claim->id));
+    if (q->source->query.is_backward)
         q->rest.until = q->period.from;
     else
         q->rest.from = q->period.until;
 }
 
 static void
-read_topic(struct statistics_query *q, const struct chosen_topic *chosen)
+read_feed(struct statistics_query *q, const struct chosen_feed *chosen)
 {
     uint64_t           work_before = q->part.work;
     struct kept_topic *t;
-    remainder_enter_claim(q->part.remainder, chosen->claim);
     if (q->part.claim)
         query_part_continue(&q->part);
-    else if (span_meets(chosen->claim->times, q->period) &&
-             (t = find_topic(q->part.st, chosen->id)))
-        query_part_begin(&q->part, chosen->claim, t, q->period);
+    else if (span_meets(chosen->days, q->period) && (t = find_topic(q->part.st, chosen->claim->id)))
+        query_part_begin(&q->part, &chosen->feed, chosen->claim, t, q->period);
     q->idle_work += chosen->is_idle ? q->part.work - work_before : 0;
     q->next += !q->part.claim;
 }
@@ -332,10 +307,10 @@ read_topic(struct statistics_query *q, const struct chosen_topic *chosen)
 /* ---- slices ---- */
 
 struct statistics_query *
-statistics_query_new(const struct topic_choice *topics, struct remainder *remainder)
+statistics_query_new(struct source *source)
 {
     struct statistics_query *q = mem_new(sizeof *q);
-    *q = (struct statistics_query){*topics, remainder->set, .part.remainder = remainder};
+    q->source                  = source;
     return q;
 }
 
@@ -345,28 +320,25 @@ statistics_query_free(struct statistics_query *q)
     if (!q)
         return;
     query_part_fini(&q->part);
-    mem_free(q->chosen);
+    buf_fini(&q->ids);
+    buf_fini(&q->feeds);
     mem_free(q);
 }
 
 static void
 undo_query(struct statistics_query *q, enum query_phase phase)
 {
-    struct remainder *r = q->part.remainder;
     query_part_fini(&q->part);
-    mem_free(q->chosen);
-    remainder_fini(r);
-    series_clear(q->set);
-    if (q->set->on_clear)
-        q->set->on_clear(q->set->ctx);
-    remainder_init(r, q->set);
-    *q = (struct statistics_query){q->topics, q->set, .part.remainder = r, .phase = phase};
+    buf_fini(&q->ids);
+    buf_fini(&q->feeds);
+    source_restart(q->source);
+    *q = (struct statistics_query){q->source, .phase = phase};
 }
 
 bool
 statistics_query_is_done(const struct statistics_query *q)
 {
-    return q->phase == QUERY_DONE || q->set->outcome != SERIES_OK;
+    return q->phase == QUERY_DONE || q->source->fold->is_stopped;
 }
 
 void
@@ -386,25 +358,23 @@ statistics_query_continue(struct statistics_query *q, struct statistics *st)
         if (q->next == q->count)
             begin_period(q);
         else if (q->phase == QUERY_CHOOSING)
-            choose_topic(q, &q->chosen[q->next++]);
+            choose_topic(q, ((const int64_t *)(void *)q->ids.p)[q->next++]);
         else
-            read_topic(q, &q->chosen[q->next]);
-        series_enter_leg(q->set, NULL);
+            read_feed(q, (const struct chosen_feed *)(void *)q->feeds.p + q->next);
     }
     scan_fini(&q->part.scan); /* a query that waits for its turn holds no window */
+    source_take_room(q->source, q->ids.cap + q->part.piece_bytes);
     if (keeper_settle(st) != ERR_OK)
         undo_query(q, QUERY_DONE);
 }
 
 void
-statistics_read(struct statistics *st, const struct topic_choice *topics, struct series_set *set)
+statistics_read(struct statistics *st, const struct series_query *query, struct series_fold *fold)
 {
-    struct remainder remainder;
-    remainder_init(&remainder, set);
-    struct statistics_query *q = statistics_query_new(topics, &remainder);
+    struct source           *source = source_new(query, fold);
+    struct statistics_query *q      = statistics_query_new(source);
     while (!statistics_query_is_done(q))
         statistics_query_continue(q, st);
     statistics_query_free(q);
-    remainder_settle(&remainder);
-    remainder_fini(&remainder);
+    source_free(source);
 }

@@ -1,27 +1,23 @@
-/* query.h - gives a set of series what the statistics have for it, in slices of a millisecond or
- * two.
+/* query.h - gives a fold what the statistics have for it, in slices of a millisecond or two.
  *
  * The keys of all tables begin with the time.  So a query first chooses its topics, and then goes
  * through the days once, for all of them together.  query_part.h reads one topic of one day.
  *
- * Anything may happen to the statistics between two slices, so a query holds only ids.  A remainder
- * (history/series/remainder.h) lists the messages that the query has covered; the log supplies the
- * rest. */
+ * Anything may happen to the statistics between two slices, so a query holds only ids.  The planner
+ * (history/series/planner.h) knows which messages it has covered; the log supplies the rest. */
 #ifndef STORE_STATISTICS_QUERY_H
 #define STORE_STATISTICS_QUERY_H
 
-#include "history/series/remainder.h"
-#include "history/store/statistics.h"
+#include "history/store/source.h"
 
 struct statistics_query;
 
-/* Copies *topics.  Its pointers and the new remainder have to outlive the query. */
-struct statistics_query *statistics_query_new(const struct topic_choice *topics,
-                                              struct remainder          *remainder);
+/* The source has to outlive the query. */
+struct statistics_query *statistics_query_new(struct source *source);
 /* Any thread may call it between two slices.  Accepts NULL. */
 void statistics_query_free(struct statistics_query *q);
 
-/* Runs one slice of a query that is not done.  After an error, the query is done and the set is
+/* Runs one slice of a query that is not done.  After an error, the query is done and the fold is
  * empty again, so that everything is left to the log. */
 void statistics_query_continue(struct statistics_query *q, struct statistics *st);
 bool statistics_query_is_done(const struct statistics_query *q);

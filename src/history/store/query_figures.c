@@ -66,25 +66,25 @@ find_positive_day(struct query_part *p, const struct kept_series *s, int64_t ms)
 }
 
 struct span
-query_figures_find_days(struct query_part *p, struct kept_topic *t)
+query_figures_find_days(struct query_part *p, const struct feed *f, struct kept_topic *t)
 {
-    const struct series_set *set  = p->remainder->set;
-    struct span              days = {FAR_MS, set->range.until};
-    int64_t                  before_ms =
-        time_min(time_min(set->range.from, days.until), p->st->state.closed_until_ms);
+    struct span days = {FAR_MS, feed_times(f).until};
+    int64_t     before_ms =
+        time_min(time_min(f->query->range.from, days.until), p->st->state.closed_until_ms);
     for (struct kept_series *s = t->messages.next; s; s = s->next) {
-        if (series_field_index(set, s->field) == SERIES_NO_FIELD)
+        if (feed_find_field(f, s->field) == SERIES_NO_FIELD)
             continue;
         rows_flush_series(p->st, s);
         int64_t start_ms = before_ms;
-        if (set->courses->wants_increase) {
-            int64_t day = find_positive_day(p, s, time_min(set->courses->range.from, days.until));
-            start_ms    = time_min(start_ms, (day + 1) * DAY_MS - METER_MARGIN_MS);
+        if (f->fold->courses->wants_increase) {
+            int64_t day =
+                find_positive_day(p, s, time_min(f->fold->courses->range.from, days.until));
+            start_ms = time_min(start_ms, (day + 1) * DAY_MS - METER_MARGIN_MS);
         }
         days.from = time_min(days.from, find_day_before(p, s, start_ms) * DAY_MS);
     }
     days.from = time_max(days.from, p->st->state.kept_from_ms);
-    return span_common(days, series_leg_times(set));
+    return span_common(days, f->leg.times);
 }
 
 /* ---- rows ---- */
@@ -116,10 +116,9 @@ read_rows(struct query_part *p, struct figures_column *c)
 static void
 choose_source(struct query_part *p, struct figures_column *c, struct span times, struct hour *h)
 {
-    struct series_set *set = p->remainder->set;
-    struct summary     step[STEPS_AN_HOUR];
-    const struct span  leg       = series_leg_times(set);
-    bool               is_needed = times.from < set->range.until && times.until > leg.from;
+    struct summary    step[STEPS_AN_HOUR];
+    const struct span leg       = p->feed->leg.times;
+    bool              is_needed = times.from < feed_times(p->feed).until && times.until > leg.from;
     if (!is_needed || times.from < leg.from || !query_part_has_valid_rows(c->series, times)) {
         *h = (struct hour){.row.runs = h->row.runs, .needs_readings = is_needed};
         return;
@@ -132,9 +131,10 @@ choose_source(struct query_part *p, struct figures_column *c, struct span times,
     }
     h->needs_readings =
         h->row.values.count > 0 &&
-        (!h->has_figures || !courses_fit(set->courses, course_hour_times(&h->row)) ||
+        (!h->has_figures || !courses_fit(p->source->fold->courses, course_hour_times(&h->row)) ||
          h->row.stale_ms != figures_stale_ms(c->course->stale_after_ms));
-    h->needs_readings |= times.until > leg.until;
+    h->needs_readings |=
+        times.until > leg.until || (p->scan.held && span_meets(p->scan.held->uncounted, times));
 }
 
 /* Rows of 5 minutes say more than their hour, if they are complete. */
@@ -142,7 +142,7 @@ static void
 add_plain_row(struct query_part *p, struct figures_column *c, struct span times,
               const struct summary *values)
 {
-    struct courses *set = p->remainder->set->courses;
+    struct courses *set = p->source->fold->courses;
     struct summary  step[STEPS_AN_HOUR];
     bool            has_steps = c->series && times.from >= p->st->state.steps_from_ms;
     p->work += has_steps ? STEPS_AN_HOUR * STATEMENT_WORK : 0;
@@ -159,7 +159,7 @@ add_plain_row(struct query_part *p, struct figures_column *c, struct span times,
 static void
 add_row(struct query_part *p, struct figures_column *c, const struct hour *h)
 {
-    struct courses       *set    = p->remainder->set->courses;
+    struct courses       *set    = p->source->fold->courses;
     const struct summary *values = &h->row.values;
     if (h->has_text && (h->has_figures ? h->text_ms < h->row.first_ms
                                        : values->count == 0 || h->text_ms > values->last_ms))
@@ -174,19 +174,19 @@ add_row(struct query_part *p, struct figures_column *c, const struct hour *h)
 static void
 settle_hours(struct query_part *p, struct figures_column *c, int64_t end)
 {
-    struct series_set *set = p->remainder->set;
     for (; c->next < end; c->next++) {
         const struct hour *h = &c->hour[c->next];
         if (h->needs_readings && c->number_count >= h->row.values.count)
-            course_add_all(set->courses, c->course, &c->found);
+            course_add_all(p->source->fold->courses, c->course, &c->found);
         else
             add_row(p, c, h);
+        if (h->needs_readings && c->number_count < h->row.values.count)
+            planner_note_missing(&p->source->planner, p->claim, hour_times(p, c->next));
         if (h->needs_readings)
-            course_drop(set->courses, &c->found);
+            course_drop(p->source->fold->courses, &c->found);
         c->number_count = 0;
     }
-    if (courses_are_full(set->courses))
-        set->outcome = SERIES_TOO_MANY_POINTS;
+    p->feed->fold->is_stopped |= courses_are_full(p->source->fold->courses);
 }
 
 /* ---- samples ---- */
@@ -218,8 +218,8 @@ add_sample(struct query_part *p, const struct sample *s)
         if (!c->hour[c->next].needs_readings)
             continue;
         c->number_count += reading_is_number(r);
-        if (span_has(series_leg_times(p->remainder->set), s->ms))
-            course_add_reading(p->remainder->set->courses, &c->found, s->ms,
+        if (span_has(p->feed->leg.times, s->ms))
+            course_add_reading(p->source->fold->courses, &c->found, s->ms,
                                reading_is_number(r) ? reading_number(r) : NAN);
         p->work += 2;
     }
@@ -242,19 +242,18 @@ find_scanned_times(const struct query_part *p, int64_t from_ms)
 bool
 query_figures_begin(struct query_part *p, struct kept_topic *t)
 {
-    struct series_set *set   = p->remainder->set;
-    uint32_t           count = 0;
+    uint32_t count = 0;
     for (const struct kept_series *s = t->messages.next; s; s = s->next)
-        count += series_field_index(set, s->field) != SERIES_NO_FIELD;
+        count += feed_find_field(p->feed, s->field) != SERIES_NO_FIELD;
     p->figures = mem_new(sizeof *p->figures + count * sizeof *p->figures->column);
     for (struct kept_series *s = t->messages.next; s; s = s->next) {
-        uint32_t field = series_field_index(set, s->field);
+        uint32_t field = feed_find_field(p->feed, s->field);
         if (field == SERIES_NO_FIELD)
             continue;
         struct figures_column *c = &p->figures->column[p->figures->count++];
         c->id                    = s->id;
         c->series                = s;
-        c->course                = courses_open(set->courses, p->claim->topic, field);
+        c->course                = courses_open(p->source->fold->courses, p->feed->leg.to, field);
         c->course->has_start     = true;
         c->found.stale_after_ms  = c->course->stale_after_ms;
         c->found.counter         = c->course->counter;
@@ -263,8 +262,10 @@ query_figures_begin(struct query_part *p, struct kept_topic *t)
         for (int i = 0; i < HOURS_A_DAY; i++)
             choose_source(p, c, hour_times(p, i), &c->hour[i]);
     }
-    p->scan =
-        (struct scan){find_scanned_times(p, -FAR_MS), {wants_field, p}, .samples = p->scan.samples};
+    p->scan = (struct scan){find_scanned_times(p, -FAR_MS),
+                            {wants_field, p},
+                            .samples = p->scan.samples,
+                            .held    = p->scan.held};
     return !span_is_empty(p->scan.times) || query_figures_continue(p);
 }
 
@@ -298,7 +299,7 @@ query_figures_end(struct query_part *p)
     if (!p->figures)
         return;
     COLUMNS_EACH (c, p) {
-        course_drop(p->remainder->set->courses, &c->found);
+        course_drop(p->source->fold->courses, &c->found);
         for (int i = 0; i < HOURS_A_DAY; i++)
             mem_free(c->hour[i].row.runs.at);
     }

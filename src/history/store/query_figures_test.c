@@ -1,5 +1,6 @@
 /* Simulated devices, whose true use is known.  Their figures have to be right at every zoom from
  * single readings as the log gives them, from blocks, and from rows whose blocks are gone. */
+#include "history/series/chart.h"
 #include "history/series/course.h"
 
 #include "base/mem.h"
@@ -195,31 +196,20 @@ find_truth(const struct device *d, struct span times, int64_t stale_ms, int *fir
     return truth;
 }
 
-static bool
-allow_all(const void *ctx, struct str topic)
-{
-    (void)ctx, (void)topic;
-    return true;
-}
-
 static struct course *
 read_course(struct site *f, const struct device *d, enum source source, struct courses *all)
 {
-    const struct str  topic = str_of(fault_names[d->fault]);
-    struct series_set set   = {.field       = {STR("v")},
-                               .field_count = 1,
-                               .range       = courses_window(all),
-                               .need        = NEEDS_FIGURES,
-                               .courses     = all};
+    const struct str          topic = str_of(fault_names[d->fault]);
+    const struct series_query query = {topic, &STR("v"), 1, .range = courses_window(all),
+                                       .need = NEEDS_FIGURES};
     if (source != READINGS)
-        statistics_read(f->st, &(struct topic_choice){topic, allow_all, NULL}, &set);
+        statistics_read(f->st, &query, &(struct series_fold){.courses = all});
     struct course *c = courses_open(all, topic, 0);
     for (int i = 0; source == READINGS && i < d->count; i++) {
         const struct report *at = &d->at[(i ^ 1) < d->count ? i ^ 1 : i]; /* out of order */
         course_add_reading(all, c, at->ms, at->value);
     }
     assert_true(course_fold(all, c, SERIES_POINTS_MAX));
-    series_fini(&set);
     return c;
 }
 

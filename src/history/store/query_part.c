@@ -6,9 +6,17 @@
 
 enum {
     BUSY_HOUR_READINGS = 2000, /* from there on, the rows of 5 minutes cost less than they save */
-    UNREAD_RANGES_MAX  = 16384,
     /* A scan leaps over this long a gap between split rows.  Each leap may decode a block again. */
     LEAP_MS_MIN = 6 * HOUR_MS,
+};
+
+struct split_row {
+    struct span    times;
+    struct summary values;      /* with a count of 0, the row only asks for the readings */
+    uint64_t       found_count; /* also of the readings outside the range */
+    double         found_sum;
+    struct buf     pieces;         /* a summary for each step; only in PART_SUMS */
+    int64_t        piece_until_ms; /* the end of the last of these steps */
 };
 
 /* A series of the part. */
@@ -25,35 +33,29 @@ struct part_column {
          (c)++)
 
 static uint32_t
-find_needed_field(const struct series_set *set, struct str topic, struct str path,
-                  struct span times)
+find_needed_field(const struct feed *f, struct str path, struct span times)
 {
-    uint32_t field = series_field_index(set, path);
-    return field != SERIES_NO_FIELD && set->need == NEEDS_LAST &&
-                   set->find_last_ms(set->ctx, set->leg ? set->leg->to : topic, field) >=
-                       times.until
-               ? SERIES_NO_FIELD
-               : field;
+    uint32_t field     = feed_find_field(f, path);
+    bool     has_later = field != SERIES_NO_FIELD && f->query->need == NEEDS_LAST &&
+                     f->fold->find_last_ms(f->fold->ctx, f->leg.to, field) >= times.until;
+    return has_later ? SERIES_NO_FIELD : field;
+}
+
+bool
+query_part_needs_kinds(const struct feed *f, const struct field_kinds *k, struct span times)
+{
+    return (k->kinds & f->query->single_kinds) && span_meets(k->days, times) &&
+           find_needed_field(f, k->field, times) != SERIES_NO_FIELD;
 }
 
 uint32_t
-query_part_find_kinds(const struct series_set *set, const struct kept_topic *t,
-                      const struct field_kinds *k, struct span times)
-{
-    return (k->kinds & set->single_kinds) && span_meets(k->days, times)
-               ? find_needed_field(set, t->name, k->field, times)
-               : SERIES_NO_FIELD;
-}
-
-uint32_t
-query_part_find_field(const struct series_set *set, const struct kept_series *s, struct span times)
+query_part_find_field(const struct feed *f, const struct kept_series *s, struct span times)
 {
     if (!span_meets(series_days(s), times))
         return SERIES_NO_FIELD;
     if (s == &s->topic->messages)
-        return set->need == NEEDS_ALL && series_counts_messages(set) ? SERIES_MESSAGES
-                                                                     : SERIES_NO_FIELD;
-    return find_needed_field(set, s->topic->name, s->field, times);
+        return feed_counts_messages(f) ? SERIES_MESSAGES : SERIES_NO_FIELD;
+    return find_needed_field(f, s->field, times);
 }
 
 /* ---- rows ---- */
@@ -63,7 +65,16 @@ ask_for_readings(struct part_column *c, struct span times, const struct summary 
 {
     if (c->count % HOURS_A_DAY == 0)
         c->split = mem_resize(c->split, (c->count + HOURS_A_DAY) * sizeof *c->split);
-    c->split[c->count++] = (struct split_row){times, *values, .field = c->field};
+    c->split[c->count++] = (struct split_row){times, *values, .piece_until_ms = -FAR_MS};
+}
+
+/* Returns true if the times lie within the range and within one step. */
+static bool
+fits_a_step(struct query_part *p, struct span times)
+{
+    return feed_has_time(p->feed, times.from, 0) &&
+           feed_has_time(p->feed, times.until - 1, MS_NS - 1) &&
+           span_includes(grid_step_at(&p->grid, times.from), times);
 }
 
 /* A row is not split if all its readings come before the cut, as at the end of a range that reaches
@@ -71,22 +82,20 @@ ask_for_readings(struct part_column *c, struct span times, const struct summary 
 static void
 add_row(struct query_part *p, struct part_column *c, struct span row, const struct summary *values)
 {
-    struct series_set *set  = p->remainder->set;
-    const struct span  used = {row.from, values->last_ms + 1};
-    if (values->count == 0 || !span_meets(used, series_times(set)))
+    const struct span used = {row.from, values->last_ms + 1};
+    if (values->count == 0 || !span_meets(used, feed_times(p->feed)))
         return;
     if (p->mode != PART_SUMS && !span_meets(used, p->period))
         return;
-    if (p->mode != PART_SUMS || !series_fits(set, used)) {
+    if (p->mode != PART_SUMS || !fits_a_step(p, used)) {
         ask_for_readings(c, row, values);
-        c->split[c->count - 1].is_single = p->mode != PART_SUMS;
         return;
     }
-    series_add_summary(set, p->claim->topic, c->field, row.from, values);
-    if (set->need != NEEDS_LAST)
+    feed_sum(p->feed, &(struct series_sum){SUM_EXACT, c->field, used, *values, {0}});
+    if (p->feed->query->need != NEEDS_LAST)
         return;
     c->count = 0;
-    if (set->shows_ns) /* rows have only milliseconds */
+    if (p->feed->query->shows_ns) /* rows have only milliseconds */
         ask_for_readings(c, span_around(values->last_ms, 1), &(struct summary){0});
 }
 
@@ -108,14 +117,14 @@ add_steps(struct query_part *p, struct part_column *c, struct span hour, uint64_
 }
 
 static bool
-are_steps_useful(struct series_set *set, struct span hour, const struct summary *values)
+are_steps_useful(struct query_part *p, struct span hour, const struct summary *values)
 {
-    if (values->count == 0 || series_fits(set, (struct span){hour.from, values->last_ms + 1}))
+    if (values->count == 0 || fits_a_step(p, (struct span){hour.from, values->last_ms + 1}))
         return false;
     for (int64_t ms = hour.from; values->count < BUSY_HOUR_READINGS && ms < hour.until;
          ms += STEP_MS) {
         const struct span step = {ms, ms + STEP_MS};
-        if (span_meets(step, series_times(set)) && !series_fits(set, step))
+        if (span_meets(step, feed_times(p->feed)) && !fits_a_step(p, step))
             return false;
     }
     return true;
@@ -132,8 +141,7 @@ query_part_has_valid_rows(const struct kept_series *s, struct span hour)
 static void
 read_rows(struct query_part *p, struct part_column *c)
 {
-    struct statistics *st  = p->st;
-    struct series_set *set = p->remainder->set;
+    struct statistics *st = p->st;
     struct summary     values[HOURS_A_DAY];
     int64_t            day = time_index(p->period.from, DAY_MS), open_step = INT64_MIN;
     rows_get_day(st, c->series, day, values);
@@ -141,13 +149,12 @@ read_rows(struct query_part *p, struct part_column *c)
         const struct span hour    = row_span(HOURS, day * HOURS_A_DAY + i);
         bool              is_open = hour.from >= st->state.closed_until_ms;
         p->work += values[i].count > 0 ? ROW_WORK : 0;
-        if (!span_meets(hour, span_common(p->period, series_times(set))))
+        if (!span_meets(hour, span_common(p->period, feed_times(p->feed))))
             continue;
         if (is_open && open_step < hour.from / STEP_MS)
             open_step = rows_next_key(st, STEPS, hour.from / STEP_MS);
-        bool wants_steps = is_open
-                               ? open_step < hour.until / STEP_MS
-                               : p->mode == PART_SUMS && are_steps_useful(set, hour, &values[i]);
+        bool wants_steps = is_open ? open_step < hour.until / STEP_MS
+                                   : p->mode == PART_SUMS && are_steps_useful(p, hour, &values[i]);
         if (p->mode != PART_SUMS && !query_part_has_valid_rows(c->series, hour))
             continue;
         if (!query_part_has_valid_rows(c->series, hour))
@@ -167,7 +174,7 @@ is_cut_off(const struct query_part *p, const struct split_row *row)
 }
 
 static void
-read_shape(struct query_part *p, const struct part_column *c, struct split_row *hour)
+read_shape(struct query_part *p, const struct part_column *c, struct series_sum *hour)
 {
     int64_t       day = time_index(hour->times.from, DAY_MS);
     sqlite3_stmt *q =
@@ -181,31 +188,47 @@ read_shape(struct query_part *p, const struct part_column *c, struct split_row *
     p->work += STATEMENT_WORK;
 }
 
-/* Leaves the column with the split rows of its bare hours. */
+static void
+feed_bare_row(struct query_part *p, const struct part_column *c, const struct split_row *row)
+{
+    struct series_sum sum = {SUM_BARE, c->field, row->times, row->values, {0}};
+    if (p->mode != PART_SUMS && row->times.until - row->times.from == HOUR_MS)
+        read_shape(p, c, &sum);
+    if (!feed_has_time(p->feed, row->times.from, 0)) {
+        sum.values = (struct summary){0};
+    } else if (p->mode != PART_SUMS && row->found_count > 0) {
+        sum.kind = SUM_REST;
+        sum.values.count -= row->found_count;
+        sum.values.sum -= row->found_sum;
+    }
+    feed_sum(p->feed, &sum);
+}
+
+/* Leaves the column with the rows that need a further scan. */
 static void
 settle_rows(struct query_part *p, struct part_column *c)
 {
-    struct split_row *rows  = c->split;
-    uint32_t          count = c->count;
-    *c                      = (struct part_column){c->id, c->series, .field = c->field};
-    for (uint32_t i = 0; i < count; i++) {
-        struct split_row *row     = &rows[i];
-        bool              is_bare = split_row_is_bare(row);
-        p->work += ROW_WORK + row->pieces.count;
-        bool is_passed_on = row->is_single && row->found_count > 0;
-        if (is_bare && row->is_single && row->times.until - row->times.from == HOUR_MS)
-            read_shape(p, c, row);
+    struct planner   *planner = &p->source->planner;
+    struct split_row *rows    = c->split;
+    uint32_t          count   = c->count;
+    *c                        = (struct part_column){c->id, c->series, .field = c->field};
+    for (struct split_row *row = rows; count-- > 0; buf_fini(&row++->pieces)) {
+        const struct summary *piece = (const void *)row->pieces.p;
+        p->work += ROW_WORK + row->pieces.n / sizeof *piece;
         if (is_cut_off(p, row)) {
-            if (!is_passed_on)
+            if (row->found_count == 0 || span_meets(planner->gaps, row->times))
                 add_row(p, c, row->times, &row->values);
-        } else if ((is_bare && row->times.until - row->times.from == HOUR_MS &&
-                    add_steps(p, c, row->times, row->values.count)) ||
-                   row->times.from < p->period.from)
-            split_row_reset(row, p->remainder->set);
-        else if (!is_bare || !p->is_rereading ||
-                 (is_passed_on && p->remainder->set->need != NEEDS_MESSAGES) ||
-                 !remainder_take_row(p->remainder, p->claim, row))
-            split_row_settle(row, p->remainder->set, p->claim->topic);
+        } else if (row->found_count >= row->values.count) {
+            for (size_t i = 0; i < row->pieces.n / sizeof *piece; i++)
+                feed_sum(p->feed,
+                         &(struct series_sum){
+                             SUM_EXACT, c->field, span_around(piece[i].last_ms, 1), piece[i], {0}});
+        } else if (row->times.until - row->times.from < HOUR_MS ||
+                   !add_steps(p, c, row->times, row->values.count)) {
+            planner_note_missing(planner, p->claim, row->times);
+            if (row->times.from >= p->period.from)
+                feed_bare_row(p, c, row);
+        }
     }
     mem_free(rows);
 }
@@ -230,8 +253,7 @@ wants_field(const void *part, struct str path)
 {
     const struct query_part *p = part;
     return find_column(p, path, 0) ||
-           (p->mode == PART_SAMPLES &&
-            series_field_index(p->remainder->set, path) != SERIES_NO_FIELD);
+           (p->mode == PART_SAMPLES && feed_find_field(p->feed, path) != SERIES_NO_FIELD);
 }
 
 /* Returns the first split row that ends after the time, or NULL.  The times must not fall. */
@@ -247,28 +269,36 @@ static void
 add_reading(struct query_part *p, struct part_column *c, const struct sample *s, double value)
 {
     struct split_row *row = move_to_row(c, s->ms);
-    if (row && row->times.from <= s->ms)
-        split_row_add(row, p->remainder->set, s, value);
+    if (!row || row->times.from > s->ms)
+        return;
+    row->found_count++;
+    row->found_sum += value;
+    if (p->mode != PART_SUMS || !feed_has_time(p->feed, s->ms, s->ns))
+        return;
+    struct summary one = summary_of(value, s->ms);
+    one.last_ns        = s->ns;
+    if (s->ms < row->piece_until_ms) {
+        summary_merge((struct summary *)(void *)(row->pieces.p + row->pieces.n) - 1, &one);
+        return;
+    }
+    row->piece_until_ms =
+        c->field == SERIES_MESSAGES ? FAR_MS : grid_step_at(&p->grid, s->ms).until;
+    buf_append(&row->pieces, (struct str){(const uint8_t *)&one, sizeof one});
+    p->piece_bytes += 2 * sizeof one;
 }
 
 bool
 query_part_take_sample(struct query_part *p, const struct kept_topic *t, const struct sample *s)
 {
-    const struct statistics *st     = p->st;
-    const struct id_range    id     = id_range_of(s->id);
-    struct ids              *unread = &p->remainder->unread;
+    const struct statistics *st = p->st;
+    const struct id_range    id = id_range_of(s->id);
     if (sample_is_expired(s, st->now.wall) || (t->stale && repair_is_deleted(st, t->name, s)))
         return false;
     /* Without the option `readings`, an old import gives only rows, as in 0.3.0. */
     if (s->is_point && !influx_topic_has_prefix(t->name))
         return st->settings.keeps_texts || s->ms >= st->blocks_from_ms;
-    if (st->next_lsn != p->lsn && !ids_meet(&p->seen, id) && ids_meet(&st->seen, id))
-        return false;
-    if (unread->count == 0)
-        return true;
-    if (unread->count < UNREAD_RANGES_MAX)
-        ids_remove(unread, id);
-    return !ids_meet(unread, id);
+    return st->next_lsn == p->lsn || ids_meet(&p->seen, id) || !ids_meet(&st->seen, id) ||
+           (p->source->round == ROUND_SECOND && influx_topic_has_prefix(t->name));
 }
 
 static void
@@ -286,33 +316,22 @@ add_sample(struct query_part *p, const struct sample *s)
     p->work += s->count / 2;
 }
 
-/* Points with the same time may have different fields, and become one sample, as in InfluxDB. */
 static void
-pass_samples_on(struct query_part *p, const struct kept_topic *t, const struct samples *list)
+read_window(struct query_part *p, const struct kept_topic *t, const struct samples *list)
 {
-    struct series_set    *set                           = p->remainder->set;
-    const struct reading *readings[SERIES_NO_FIELD + 1] = {0};
-    const struct sample  *end                           = list->at + list->count;
-    bool                  has_readings                  = false;
-    for (const struct sample *s = list->at; s < end && set->outcome == SERIES_OK; s++) {
-        for (uint32_t i = query_part_take_sample(p, t, s) ? s->count : 0; i-- > 0;) {
-            const struct reading *r = &s->reading[i];
-            struct part_column   *c = find_column(p, r->field, i);
-            if (r->is_hidden)
-                continue;
-            if (c && reading_is_number(r))
-                add_reading(p, c, s, reading_number(r));
-            readings[c ? c->field : series_field_index(set, r->field)] = r;
-            has_readings                                               = true;
+    const struct sample *end  = list->at + list->count;
+    struct sample       *kept = list->at;
+    for (const struct sample *s = list->at; s < end; s++)
+        if (query_part_take_sample(p, t, s)) {
+            add_sample(p, s);
+            if (kept++ != s)
+                kept[-1] = *s;
         }
-        if (!has_readings || (s + 1 < end && s[1].is_point && s[1].ms == s->ms && s[1].ns == s->ns))
-            continue;
-        if (series_has_time(set, s->ms, s->ns))
-            set->on_sample(set->ctx, p->claim->topic, s, readings);
-        memset((void *)readings, 0, set->field_count * sizeof(struct reading *));
-        has_readings = false;
-        p->work += ROW_WORK + set->field_count;
-    }
+    p->work += WINDOW_WORK + list->count;
+    if (p->mode != PART_SAMPLES)
+        return;
+    feed_samples(p->feed, list->at, (size_t)(kept - list->at));
+    p->work += list->count * (ROW_WORK + p->feed->query->field_count);
 }
 
 /* ---- a part ---- */
@@ -322,7 +341,7 @@ end_part(struct query_part *p)
 {
     COLUMNS_EACH (c, p) {
         for (uint32_t i = 0; i < c->count; i++)
-            split_row_reset(&c->split[i], p->remainder->set);
+            buf_fini(&c->split[i].pieces);
         mem_free(c->split);
     }
     query_figures_end(p);
@@ -330,6 +349,7 @@ end_part(struct query_part *p)
     p->claim        = NULL;
     p->column       = NULL;
     p->column_count = 0;
+    p->piece_bytes  = 0;
 }
 
 /* Returns the times of the split rows that end after `from_ms`, up to the next long gap. */
@@ -339,7 +359,7 @@ find_split_times(struct query_part *p, int64_t from_ms)
     struct span times = SPAN_NONE;
     if (p->mode == PART_SAMPLES)
         return span_common((struct span){time_max(from_ms, p->period.from), p->period.until},
-                           series_times(p->remainder->set));
+                           feed_times(p->feed));
     COLUMNS_EACH (c, p) {
         const struct split_row *first = move_to_row(c, from_ms), *last = first;
         if (!first)
@@ -355,8 +375,10 @@ find_split_times(struct query_part *p, int64_t from_ms)
 static void
 begin_scan(struct query_part *p)
 {
-    p->scan =
-        (struct scan){find_split_times(p, -FAR_MS), {wants_field, p}, .samples = p->scan.samples};
+    p->scan = (struct scan){find_split_times(p, -FAR_MS),
+                            {wants_field, p},
+                            .samples = p->scan.samples,
+                            .held    = p->scan.held};
     if (span_is_empty(p->scan.times))
         end_part(p);
 }
@@ -364,8 +386,7 @@ begin_scan(struct query_part *p)
 static void
 add_column(struct query_part *p, struct kept_series *s)
 {
-    const struct series_set *set   = p->remainder->set;
-    uint32_t                 field = query_part_find_field(set, s, p->period);
+    uint32_t field = query_part_find_field(p->feed, s, p->period);
     p->work += field == SERIES_NO_FIELD ? 1 : STATEMENT_WORK;
     if (field == SERIES_NO_FIELD)
         return;
@@ -376,26 +397,37 @@ add_column(struct query_part *p, struct kept_series *s)
 }
 
 void
-query_part_begin(struct query_part *p, const struct claim *claim, struct kept_topic *t,
-                 struct span period)
+query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim,
+                 struct kept_topic *t, struct span period)
 {
-    if (p->lsn != p->st->next_lsn || p->remainder->milestones.n == 0) {
-        p->lsn = p->st->next_lsn;
+    struct planner *planner = &p->source->planner;
+    if (p->lsn != p->st->next_lsn || planner->milestones.n == 0) {
+        const struct milestone m = {period, claim->id, p->st->next_lsn};
+        buf_append(&planner->milestones, (struct str){(const uint8_t *)&m, sizeof m});
+        p->lsn = m.lsn;
         ids_clear(&p->seen);
         ids_unite(&p->seen, &p->st->seen);
-        remainder_add_milestone(p->remainder, &(struct milestone){period, claim->id, p->lsn});
     }
-    p->claim  = claim;
-    p->period = period;
-    if (p->remainder->set->need == NEEDS_FIGURES) {
+    claim->samples_until_ms = t->samples_until_ms != 0 ? t->samples_until_ms : FAR_MS;
+    p->feed                 = f;
+    p->claim                = claim;
+    p->period               = period;
+    p->scan.held            = held_find(&p->source->held, t->name);
+    if (f->query->need == NEEDS_FIGURES) {
         if (!query_figures_begin(p, t))
             end_part(p);
         return;
     }
-    p->mode = p->remainder->set->need == NEEDS_MESSAGES ? PART_SAMPLES : PART_SUMS;
+    bool needs_kinds = false;
     KINDS_EACH (k, t)
-        if (query_part_find_kinds(p->remainder->set, t, k, period) != SERIES_NO_FIELD)
-            p->mode = PART_SAMPLES;
+        needs_kinds |= query_part_needs_kinds(f, k, period);
+    /* No row shows that texts are missing, but a topic loses its oldest blocks first. */
+    if (needs_kinds && span_meets(planner->gaps, period) &&
+        blocks_next_day(p->st, t, SPAN_ALL) >= time_index(period.from, DAY_MS))
+        planner_note_missing(planner, claim, span_common(period, feed_times(f)));
+    bool rows_suffice = f->query->need != NEEDS_MESSAGES && !needs_kinds &&
+                        !(p->scan.held && span_meets(p->scan.held->uncounted, period));
+    p->mode   = rows_suffice ? PART_SUMS : PART_SAMPLES;
     p->column = mem_new((t->field_count + 1) * sizeof *p->column);
     for (struct kept_series *s = t->messages.next; s; s = s->next)
         add_column(p, s);
@@ -415,18 +447,10 @@ query_part_continue(struct query_part *p)
     struct scan             *scan = &p->scan;
     COLUMNS_EACH (c, p)
         c->series = catalog_by_id(p->st, c->id);
-    if (t && scan_next(p->st, t, scan)) {
-        p->work += WINDOW_WORK + scan->samples.count;
-        if (p->mode == PART_SAMPLES)
-            pass_samples_on(p, t, &scan->samples);
-        for (size_t i = 0; p->mode != PART_SAMPLES && i < scan->samples.count &&
-                           p->remainder->set->outcome == SERIES_OK;
-             i++)
-            if (query_part_take_sample(p, t, &scan->samples.at[i]))
-                add_sample(p, &scan->samples.at[i]);
-    } else {
+    if (t && scan_next(p->st, t, scan))
+        read_window(p, t, &scan->samples);
+    else
         scan->next = (struct sample){.ms = scan->times.until};
-    }
     const struct span rest = find_split_times(p, scan->next.ms);
     if (!span_is_empty(rest)) {
         scan->times.until = rest.until;

@@ -2,9 +2,11 @@
 #include "history/store/query.h"
 
 #include "base/mem.h"
+#include "core/topics/filter.h"
+#include "history/series/chart.h"
 #include "tests/readings_kit.h"
 
-#include <math.h>
+#include <stdio.h>
 
 enum { MESSAGES_MAX = 60000, SPREAD_MS = 3 * DAY_MS };
 
@@ -13,6 +15,7 @@ struct query_fixture {
     struct prng   dice;
     struct entry *log;
     uint64_t      count;
+    struct arena  texts;
 };
 
 static const char *const topics[] = {"busy", "b", "c", "new"};
@@ -60,77 +63,70 @@ close_fixture(struct query_fixture *f)
 {
     site_close(&f->site);
     mem_free(f->log);
-}
-
-static bool
-allow_all(const void *ctx, struct str topic)
-{
-    (void)ctx, (void)topic;
-    return true;
-}
-
-static void
-add_values(void *set, struct str topic, const struct sample *s,
-           const struct reading *const *readings)
-{
-    double value = reading_is_number(readings[0]) ? readings[0]->number : NAN;
-    series_add_values(set, topic, s, &value);
-}
-
-static void
-read_log(const struct query_fixture *f, struct remainder *r)
-{
-    while (r->pass != PASS_NEWER) {
-        const struct span times = remainder_next_pass(r, STR("#"));
-        for (const struct entry *e = f->log; e < f->log + f->count; e++)
-            if (vector_has(&r->cursor, e->mark) != (r->pass == PASS_NEWER) &&
-                span_has(times, e->wall.ms) && remainder_wants_topic(r, e->topic) &&
-                remainder_sift(r, e))
-                assert_true(series_add(r->set, e));
-    }
-    remainder_settle(r);
+    arena_fini(&f->texts);
 }
 
 typedef void interlude(struct query_fixture *f, int slice);
 
-/* Compares a query with the same set from the log alone.  Returns the number of slices. */
+/* Without an interlude, the chart comes from the log alone.  Returns the number of slices. */
 static int
-check_query(struct query_fixture *f, struct series_set set, interlude *between)
+read_chart(struct query_fixture *f, const struct series_query *query, struct chart *chart,
+           interlude *between)
 {
-    struct remainder remainder;
-    int              slice  = 0;
-    set.field[0]            = STR("");
-    set.field_count         = 1;
-    set.range               = (struct span){START_MS - SPREAD_MS + 1234567, START_MS - 7654321};
-    set.on_sample           = set.need == NEEDS_MESSAGES ? add_values : NULL;
-    struct series_set plain = set;
-    set.ctx                 = &set;
-    plain.ctx               = &plain;
-    remainder_init(&remainder, &set);
-    struct statistics_query *q =
-        statistics_query_new(&(struct topic_choice){STR("#"), allow_all, NULL}, &remainder);
-    for (; !statistics_query_is_done(q); between(f, slice++))
-        statistics_query_continue(q, f->site.st);
-    assert_in_range(remainder.claims.count, 3, 4);
-    read_log(f, &remainder);
-    statistics_query_free(q);
-    remainder_fini(&remainder);
+    struct query_pool pool  = {.bytes =
+                                   4 << 20}; /* too small for all samples, unless they are packed */
+    struct query_room room  = {.pool = &pool};
+    int               slice = 0;
+    chart_begin(chart, query, &room);
+    struct source  *s = source_new(query, &chart->fold);
+    struct planner *p = &s->planner;
+    do {
+        struct statistics_query *q = statistics_query_new(s);
+        for (; between && !statistics_query_is_done(q); between(f, slice++))
+            statistics_query_continue(q, f->site.st);
+        statistics_query_free(q);
+        assert_true(!between || p->claims.count >= (filter_is_literal(query->filter) ? 1 : 3));
+        while (p->pass != PASS_NEWER) {
+            const struct span times = planner_next_pass(p);
+            for (const struct entry *e = f->log; e < f->log + f->count; e++)
+                if (vector_has(&p->cursor, e->mark) != (p->pass == PASS_NEWER) &&
+                    filter_match(query->filter, e->topic) && span_has(times, e->wall.ms) &&
+                    planner_wants_topic(p, e->topic))
+                    assert_true(source_add(s, e));
+        }
+    } while (source_begin_second_round(s));
+    while (!source_finish(s))
+        continue;
+    source_free(s);
+    chart->fold.room = NULL;
+    assert_false(chart->fold.is_stopped);
+    return slice;
+}
 
-    for (uint64_t i = 0; i < f->count; i++)
-        assert_true(series_add(&plain, &f->log[i]));
+/* Compares a query with the same one from the log alone.  Returns the number of slices. */
+static int
+check_query(struct query_fixture *f, struct series_query query, interlude *between)
+{
+    struct chart set = {0}, plain = {0};
+    query.filter      = STR("#");
+    query.field       = &STR("");
+    query.field_count = 1;
+    query.rules       = f->site.settings.rules;
+    query.range       = (struct span){START_MS - SPREAD_MS + 1234567, START_MS - 7654321};
+    int slice         = read_chart(f, &query, &set, between);
+    read_chart(f, &query, &plain, NULL);
     assert_int_equal(set.topic_count, plain.topic_count);
-    assert_int_equal(series_skipped(&set), series_skipped(&plain));
+    assert_int_equal(chart_skipped(&set), chart_skipped(&plain));
     for (uint32_t i = 0; i < set.topic_count; i++) {
-        const struct series_points *a = &set.topic[i].field->points,
-                                   *b = &plain.topic[i].field->points;
+        const struct series_points *a = set.topic[i].field, *b = plain.topic[i].field;
         assert_int_equal(a->count, b->count);
         for (uint32_t k = 0; k < a->count; k++) {
             assert_true(k == 0 || a->at[k - 1].start_ms < a->at[k].start_ms);
             assert_memory_equal(&a->at[k], &b->at[k], sizeof *a->at);
         }
     }
-    series_fini(&set);
-    series_fini(&plain);
+    chart_clear(&set);
+    chart_clear(&plain);
     return slice;
 }
 
@@ -140,9 +136,9 @@ check_queries(struct query_fixture *f, interlude *between)
     int slices = 0;
     for (int i = 0; i < 4; i++)
         slices += check_query(f,
-                              (struct series_set){.grid.step_ms = i == 0 ? 7 * 60000 : 7000,
-                                                  .need        = i < 2 ? NEEDS_ALL : NEEDS_MESSAGES,
-                                                  .is_backward = i == 3},
+                              (struct series_query){.grid.step_ms = i == 0 ? 7 * 60000 : 7000,
+                                                    .need = i < 2 ? NEEDS_ALL : NEEDS_MESSAGES,
+                                                    .is_backward = i == 3},
                               between);
     return slices;
 }
@@ -214,10 +210,11 @@ the_log_stands_in_for_blocks_that_are_not_built_yet(void **state)
 static void
 a_deletion_shows_before_its_repair(void **state)
 {
-    struct query_fixture f;
-    struct series_set    set = {
-           .field = {STR("")}, .field_count = 1, .grid.step_ms = DAY_MS, .range = SPAN_ALL};
-    uint64_t left = 0;
+    struct query_fixture      f;
+    const struct series_query query = {STR("#"), &STR(""), 1, .range = SPAN_ALL,
+                                       .grid.step_ms = DAY_MS};
+    struct chart              set   = {0};
+    uint64_t                  left  = 0;
     (void)state;
     open_fixture(&f);
     const struct deletion d = {1,
@@ -229,12 +226,85 @@ a_deletion_shows_before_its_repair(void **state)
     site_delete(&f.site, &d);
     statistics_configure(f.site.st, &f.site.settings, &f.site.now);
     assert_true(statistics_status(f.site.st).is_repairing);
-    statistics_read(f.site.st, &(struct topic_choice){STR("#"), allow_all, NULL}, &set);
+    chart_begin(&set, &query, NULL);
+    statistics_read(f.site.st, &query, &set.fold);
     for (uint64_t i = 0; i < f.count; i++)
         left += !deletions_cover(f.site.settings.deletions, &f.log[i]);
     assert_in_range(left, f.count - 1500, f.count - 500);
     assert_int_equal(set.message_count, left);
-    series_fini(&set);
+    chart_clear(&set);
+    close_fixture(&f);
+}
+
+#define WRITTEN STR("$influx/d/autogen/m")
+enum { TIMES = 20000 };
+
+/* Writes at the first `time_count` of TIMES, and notes the newest value for each. */
+static void
+write_points(struct query_fixture *f, int count, uint64_t time_count, int *values)
+{
+    for (int i = 0; i < count; i++) {
+        char      header[50], body[20];
+        uint64_t  seq   = ++f->count;
+        long long index = (long long)(prng_next(&f->dice) % time_count);
+        values[index]   = 1 + (int)(prng_next(&f->dice) % 99);
+        snprintf(header, sizeof header, "meta-time-ns: %lld000000\n",
+                 START_MS - SPREAD_MS + index * (SPREAD_MS / TIMES));
+        snprintf(body, sizeof body, "{\"v\":%d}", values[index]);
+        f->log[seq - 1] = (struct entry){.mark    = {1, seq},
+                                         .lsn     = seq,
+                                         .lamport = seq,
+                                         .wall    = {START_MS},
+                                         .topic   = WRITTEN,
+                                         .headers = arena_copy(&f->texts, str_of(header)),
+                                         .body    = arena_copy(&f->texts, str_of(body))};
+    }
+}
+
+static void
+stay_behind(struct query_fixture *f, int slice)
+{
+    (void)f, (void)slice;
+}
+
+static void
+catch_up(struct query_fixture *f, int slice)
+{
+    if (slice == 1)
+        count_log(f);
+}
+
+/* Broken if a point that the statistics have not counted yet stands beside the one that it
+ * replaces. */
+static void
+a_point_of_the_log_replaces_one_of_the_blocks(void **state)
+{
+    static interlude *const interludes[]  = {NULL, stay_behind, catch_up};
+    struct query_fixture    f             = {.log = mem_new(MESSAGES_MAX * sizeof *f.log)};
+    struct chart            chart         = {0};
+    int                     values[TIMES] = {0};
+    (void)state;
+    site_open(&f.site, 400);
+    write_points(&f, TIMES / 2, TIMES / 2, values);
+    count_log(&f);
+    write_points(&f, TIMES, TIMES, values);
+    const struct series_query query = {WRITTEN,
+                                       &STR("v"),
+                                       1,
+                                       .range        = SPAN_ALL,
+                                       .grid.step_ms = FAR_MS,
+                                       .rules        = f.site.settings.rules};
+    for (size_t i = 0; i < sizeof interludes / sizeof *interludes; i++) {
+        read_chart(&f, &query, &chart, interludes[i]);
+        struct summary left = chart.topic->field->at->values;
+        for (int k = 0; k < TIMES; k++) {
+            left.count -= values[k] > 0;
+            left.sum -= values[k];
+        }
+        assert_int_equal(left.count, 0);
+        assert_true(left.sum == 0);
+    }
+    chart_clear(&chart);
     close_fixture(&f);
 }
 
@@ -246,6 +316,7 @@ main(void)
         cmocka_unit_test(a_query_begins_again_after_a_rollback),
         cmocka_unit_test(the_log_stands_in_for_blocks_that_are_not_built_yet),
         cmocka_unit_test(a_deletion_shows_before_its_repair),
+        cmocka_unit_test(a_point_of_the_log_replaces_one_of_the_blocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

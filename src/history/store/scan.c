@@ -6,6 +6,8 @@
  * only the earliest, and reads the others again for the next window. */
 #include "history/store/keeper.h"
 
+#include "history/series/held.h"
+
 /* A load is a number of samples and readings, weighted by their memory. */
 enum { SAMPLE_LOAD = 2, LOAD_ENOUGH = 8192, LOAD_KEPT = 16384, LOAD_MAX = 65536 };
 /* The load does not show the texts of a block that is read in part, so their number has a limit. */
@@ -70,6 +72,31 @@ has_enough_before(const struct window *w, int64_t ms)
     return load >= LOAD_ENOUGH;
 }
 
+/* Makes room for a block that begins at the time, or ends the window there and returns false. */
+static bool
+admit_block(struct window *w, int64_t from_ms)
+{
+    if (has_enough_before(w, from_ms)) {
+        w->until = (struct sample){.ms = from_ms};
+        return false;
+    }
+    if (w->load > LOAD_MAX)
+        shrink_window(w);
+    return true;
+}
+
+static void
+add_held_blocks(const struct scan *scan, struct window *w)
+{
+    const struct held_block *b = NULL;
+    while ((b = held_next_block(scan->held, b, (struct span){w->from.ms, w->until.ms + 1})) &&
+           admit_block(w, b->times.from)) {
+        size_t first = w->samples->count;
+        if (block_decode(scan->held->coder, b->bytes, scan->fields, w->samples) == ERR_OK)
+            w->load += trim_samples(w, first);
+    }
+}
+
 static void
 fill_window(struct statistics *st, const struct kept_topic *t, struct field_choice fields,
             struct window *w)
@@ -78,12 +105,8 @@ fill_window(struct statistics *st, const struct kept_topic *t, struct field_choi
     struct listed_block b;
     for (bool has_block = t->block_bytes > 0 && blocks_first(st, t, times, &b);
          has_block && b.times.from <= w->until.ms; has_block = blocks_next(st, &b)) {
-        if (has_enough_before(w, b.times.from)) {
-            w->until = (struct sample){.ms = b.times.from};
+        if (!admit_block(w, b.times.from))
             break;
-        }
-        if (w->load > LOAD_MAX)
-            shrink_window(w);
         size_t first = w->samples->count;
         (void)blocks_read_part(st, t, &b, fields, w->block_count < PARTS_MAX ? times : SPAN_ALL,
                                w->samples);
@@ -95,7 +118,6 @@ fill_window(struct statistics *st, const struct kept_topic *t, struct field_choi
         buffer_read(st, t, fields, w->samples);
         w->whole_block = 0;
     }
-    (void)trim_samples(w, 0);
 }
 
 /* Returns the first time in `rest` at which the topic may have a sample, or FAR_MS. */
@@ -125,17 +147,23 @@ scan_next(struct statistics *st, const struct kept_topic *t, struct scan *scan)
     scan->has_begun = true;
     do {
         samples_reset(&scan->samples);
-        int64_t ms = find_next_ms(st, t, (struct span){scan->next.ms, times.until});
-        if (ms >= times.until || st->error != ERR_OK)
+        const struct span        rest = {scan->next.ms, times.until};
+        const struct held_block *b    = held_next_block(scan->held, NULL, rest);
+        int64_t                  ms   = time_min(t ? find_next_ms(st, t, rest) : FAR_MS,
+                              b ? time_max(b->times.from, rest.from) : FAR_MS);
+        if (ms >= times.until || (t && st->error != ERR_OK))
             return false;
         struct window w = {&scan->samples,
                            ms > scan->next.ms ? (struct sample){.ms = ms} : scan->next,
                            .until = {.ms = time_min(span_around(ms, DAY_MS).until, times.until)}};
-        fill_window(st, t, scan->fields, &w);
+        if (t)
+            fill_window(st, t, scan->fields, &w);
+        add_held_blocks(scan, &w);
+        (void)trim_samples(&w, 0);
         scan->next        = w.until;
-        scan->whole_block = t->stale ? 0 : w.whole_block;
+        scan->whole_block = !t || b || t->stale ? 0 : w.whole_block;
     } while (scan->samples.count == 0);
-    for (size_t i = 0; t->stale && i < scan->samples.count; i++)
+    for (size_t i = 0; t && t->stale && i < scan->samples.count; i++)
         sample_drop_removed(&scan->samples.at[i], t->name, st->settings.deletions);
     samples_sort(&scan->samples);
     samples_hide(&scan->samples);

@@ -28,8 +28,10 @@
 #define STORE_STATISTICS_STATISTICS_H
 
 #include "base/buf.h"
+#include "base/instant.h"
+#include "base/map.h"
 #include "core/types/types_points.h"
-#include "history/series/series.h"
+#include "history/series/series_query.h"
 #include "history/series/statistics_status.h"
 
 struct deletions;
@@ -167,8 +169,8 @@ struct topic_choice {
 };
 
 /* Runs a whole query (query.h) at once, for a caller that does not read the log. */
-void statistics_read(struct statistics *st, const struct topic_choice *topics,
-                     struct series_set *set);
+void statistics_read(struct statistics *st, const struct series_query *query,
+                     struct series_fold *fold);
 
 /* Visits the series in the order of their topics and fields, beginning with the topic `from`, until
  * the visitor returns false.  `days` includes all rows of the series. */

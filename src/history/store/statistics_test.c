@@ -5,6 +5,7 @@
 #include "base/blob.h"
 #include "base/prng.h"
 #include "history/store/bundle.h"
+#include "history/series/chart.h"
 #include "tests/long_test.h"
 #include "tests/store_kit.h"
 
@@ -92,22 +93,17 @@ query_file(const char *path, const char *text)
 #define STEPS_SUM "SELECT total(sum) FROM statistics WHERE seconds = 300"
 #define HOURS_SUM "SELECT total(sum) FROM statistics WHERE seconds = 3600"
 
-static bool
-allow_all(const void *ctx, struct str topic)
-{
-    (void)ctx, (void)topic;
-    return true;
-}
-
 /* Returns how many readings a chart of all plain bodies gets. */
 static uint64_t
 read_count(struct file_fixture *f, int64_t step_ms)
 {
-    struct series_set set = {
-        .field = {STR("")}, .field_count = 1, .grid.step_ms = step_ms, .range = SPAN_ALL};
-    statistics_read(f->st, &(struct topic_choice){STR("#"), allow_all, NULL}, &set);
-    uint64_t found = set.value_count;
-    series_fini(&set);
+    const struct series_query query = {STR("#"), &STR(""), 1, .range = SPAN_ALL,
+                                       .grid.step_ms = step_ms};
+    struct chart              chart = {0};
+    chart_begin(&chart, &query, NULL);
+    statistics_read(f->st, &query, &chart.fold);
+    uint64_t found = chart.value_count;
+    chart_clear(&chart);
     return found;
 }
 

@@ -122,7 +122,6 @@ struct embedded {
     struct range_queue {
         struct range_job *first, *last; /* of those that wait */
         uint32_t          waiting_count, running_count;
-        size_t            parked_bytes; /* of those that wait, and have begun */
     } ranges;
 
     struct loop_timer retain;           /* for the next step of retention */

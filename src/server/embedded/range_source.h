@@ -1,8 +1,8 @@
 /* range_source.h - lets a layer take part in a read of front/range.h.
  *
- * A *source* stands between the log and the visitor, so it can change messages or leave them out.
- * It may also have data of its own.  It then reads those first, in short *slices*, and gets the
- * rest from the log in one or more *passes*.
+ * A *source* can change the topics and times that the visitor gets from the log.  It may also have
+ * data of its own.  It then reads those first, in short *slices*, and gets the rest from the log in
+ * one or more *passes*.
  *
  * No two functions of one read run at the same time. */
 #ifndef SERVER_EMBEDDED_RANGE_SOURCE_H
@@ -21,27 +21,21 @@ struct range_source {
     /* Gets the range's `source_ctx`, and returns the `state` of the other functions.  It may change
      * the topics and times of the walk.  `asked` and `walk` are valid until close(). */
     void *(*open)(void *ctx, const struct conn *c, const struct filters *asked,
-                  struct store_walk *walk, struct range_visitor *visitor);
+                  struct store_walk *walk);
     /* Is called before each step in the log.  The deletions, or NULL, are valid for that step. */
     void (*set_deletions)(void *state, struct deletions *deletions);
     void (*close)(void *state); /* follows the visitor's done() */
-
-    /* ---- on the reader's thread ---- */
-
-    bool (*visit)(void *state, const struct entry *e); /* is called instead of the visitor's */
 
     /* ---- for a source with data of its own; otherwise these are all NULL ---- */
 
     /* On the loop's thread, starts a slice that ends with work->done().  Returns false, and starts
      * nothing, if no slice is left. */
     bool (*start_slice)(void *state, struct background_work *work);
-    /* Returns about how much memory the read holds until its next slice, or 0 after the last. */
-    size_t (*held_bytes)(const void *state);
     /* On the reader's thread, prepares the walk.  Returns true if a further pass has to follow. */
     bool (*begin_pass)(void *state);
-    /* Is called with true after the last pass, on the reader's thread.  However the read ends, it
-     * is also called with false before the visitor's done(). */
-    void (*end_passes)(void *state, bool is_complete);
+    /* Is called with true after the last pass, on the reader's thread, and returns true to begin
+     * again with slices.  However the read ends, it is also called with false before done(). */
+    bool (*end_passes)(void *state, bool is_complete);
 };
 
 #endif

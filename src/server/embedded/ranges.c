@@ -1,8 +1,8 @@
 /* ranges.c - runs the reads of front/range.h, one step at a time on the reader's thread.
  *
  * Only a few reads run at once, which bounds their memory.  The slices of a source (range_source.h)
- * may take seconds with little memory, so its read is *parked* at the end of the queue after each.
- */
+ * may take seconds, so its read goes to the end of the queue after each.  Its layer has to bound
+ * the memory of such reads. */
 #include "front/range.h"
 
 #include "base/blob.h"
@@ -31,7 +31,6 @@ enum {
      * machine without a spare core, publishes would otherwise wait for the processor. */
     PAUSE_US         = 600,
     DEFERRED_AT_ONCE = 2000,
-    PARKED_BYTES_MAX = 64 << 20,
 };
 
 /* A read goes through these phases in this order, and skips those that it does not need. */
@@ -73,10 +72,9 @@ struct range_job {
     const void *want_ctx;
 
     /* These belong to a read with a source. */
-    void  *source_state;
-    bool   has_further_pass;
-    size_t parked_bytes; /* when it was last parked */
-    bool   has_probed;   /* whether a client that has ended its side still listens */
+    void *source_state;
+    bool  has_further_pass;
+    bool  has_probed; /* whether a client that has ended its side still listens */
 
     /* These belong to one step. */
     uint64_t          commits; /* the server's count when the step was submitted */
@@ -108,8 +106,6 @@ on_message(void *ctx, const struct entry *e)
     struct range_job *job = ctx;
     if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e))
         return true;
-    if (job->range.source)
-        return job->range.source->visit(job->source_state, e);
     if (job->phase == PHASE_VISIT)
         return job->visitor->visit(job->visitor, e);
     job->walk.low = e->lsn;
@@ -216,8 +212,11 @@ run_step(struct background_work *w)
             job->phase = PHASE_PASS;
             break;
         }
-        if (has_slices(job))
-            job->range.source->end_passes(job->source_state, true);
+        if (has_slices(job) &&
+            job->range.source->end_passes(job->source_state, !job->walk.is_stopped)) {
+            job->phase = PHASE_SLICES;
+            break;
+        }
         job->result.err = find_position(job);
         job->phase      = v->finish ? PHASE_FINISH : PHASE_DONE;
         break;
@@ -243,9 +242,19 @@ find_client(const struct range_job *job)
 }
 
 static void
+drop_deferred(struct range_job *job)
+{
+    for (size_t i = 0; i < job->deferred.n / sizeof(struct tail_item); i++)
+        blob_drop(((struct tail_item *)(void *)job->deferred.p)[i].batch);
+    buf_clear_free(&job->deferred);
+    job->deferred_at = 0;
+}
+
+static void
 keep_deferred(struct range_job *job)
 {
     const struct journal *j = broker_journal(job->server->embedded->broker);
+    drop_deferred(job);
     for (uint64_t lsn = j->durable_lsn + 1; lsn <= j->lsn;) {
         const struct tail_item *item = tail_at(&j->tail, lsn);
         blob_keep(item->batch);
@@ -337,9 +346,7 @@ end_job(struct range_job *job, struct conn *c)
     blob_drop(job->topics->asked);
     readable_drop(&job->topics->readable);
     blob_drop(job->topics);
-    for (size_t i = 0; i < job->deferred.n / sizeof(struct tail_item); i++)
-        blob_drop(((struct tail_item *)(void *)job->deferred.p)[i].batch);
-    buf_fini(&job->deferred);
+    drop_deferred(job);
     vector_fini(&job->walk.read.have);
     vector_fini(&job->upto);
     vector_fini(&job->position);
@@ -356,21 +363,6 @@ enqueue_job(struct range_queue *queue, struct range_job *job, bool is_urgent)
     if (!job->next)
         queue->last = job;
     queue->waiting_count++;
-    queue->parked_bytes += job->parked_bytes;
-}
-
-/* Returns false if the job keeps its turn. */
-static bool
-park_job(struct range_queue *queue, struct range_job *job)
-{
-    if (!queue->first || !has_slices(job) || job->phase != PHASE_SLICES)
-        return false;
-    size_t bytes = job->range.source->held_bytes(job->source_state);
-    if (bytes == 0 || queue->parked_bytes + bytes > PARKED_BYTES_MAX)
-        return false;
-    job->parked_bytes = bytes;
-    enqueue_job(queue, job, false);
-    return true;
 }
 
 static void
@@ -380,7 +372,6 @@ start_waiting_jobs(struct range_queue *queue)
         struct range_job *job = queue->first;
         queue->first          = job->next;
         queue->waiting_count--;
-        queue->parked_bytes -= job->parked_bytes;
         if (find_client(job))
             start_job(job);
         else
@@ -414,7 +405,9 @@ on_step_done(struct background_work *w)
     }
     if (!c || job->result.err != ERR_OK || job->phase == PHASE_DONE) {
         end_job(job, c);
-    } else if (!park_job(&s->embedded->ranges, job)) {
+    } else if (job->phase == PHASE_SLICES && s->embedded->ranges.first) {
+        enqueue_job(&s->embedded->ranges, job, false);
+    } else {
         submit_step(job);
         return;
     }
@@ -478,7 +471,7 @@ embedded_read_range(struct conn *c, const struct range *range, struct range_visi
     choose_topics(job, c);
     if (range->source)
         job->source_state =
-            range->source->open(range->source_ctx, c, job->topics->asked, &job->walk, visitor);
+            range->source->open(range->source_ctx, c, job->topics->asked, &job->walk);
     job->want     = job->walk.read.want;
     job->want_ctx = job->walk.read.want_ctx;
     if (queue->running_count < RANGES_RUNNING_MAX)

@@ -69,20 +69,23 @@ class History:
         since, until = sorted(self.dice.sample([self.start, *self.times, self.start + 3 * DAY * 1000], 2))
         return since, until + self.dice.choice([1, 1000])
 
-    def make_line(self, topic: str, name: str) -> str:
-        ms, values = self.dice.choice(self.times), self.choose_values()
+    def make_line(self, topic: str, name: str, times: list[int]) -> str:
+        ms, values = self.dice.choice(times), self.choose_values()
         self.stored = [r for r in self.stored if (r.topic, r.ms) != (topic, ms) or r.field not in values]
         self.stored += [Reading(topic, field, ms, value) for field, value in values.items()]
         return f"{name} {','.join(f'{field}={value}' for field, value in values.items())} {ms}000000\n"
 
     def write_points(self) -> None:
-        lines = [self.make_line(WRITTEN + name, name) for name in self.dice.choices("abc", k=5)]
+        lines = [self.make_line(WRITTEN + name, name, self.times) for name in self.dice.choices("abc", k=5)]
         for _ in range(self.dice.randint(1, 2)):
             influx.write(self.http, lines)
 
     def import_points(self) -> None:
+        past = [ms for ms in self.times if ms < self.now_ms] or [self.start]
         if topics := [topic for topic in self.counted if topic in TOPICS[:3]]:
-            import_text(self.broker, "".join(self.make_line(t, f"m,topic={t}") for t in self.dice.choices(topics, k=6)))
+            import_text(
+                self.broker, "".join(self.make_line(t, f"m,topic={t}", past) for t in self.dice.choices(topics, k=6))
+            )
 
     def publish_message(self) -> None:
         topic, values, ms = self.dice.choice(TOPICS[:3]), self.choose_values(), self.dice.choice(self.times)

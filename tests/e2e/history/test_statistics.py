@@ -221,7 +221,9 @@ def test_the_size_of_the_file_is_limited(cluster: Cluster) -> None:
     wait_for(lambda: "the topics 'plug/+' have 20 of the 20 series" in broker.stderr(), 30, "a warning")
     wait_for(lambda: listed(broker) and status(broker)["bytes"] <= 1 << 20, 30, "the file to shrink")
     days = points(broker, "plug/1", "since=1y&step=1d", "time")
-    assert 20 < len(days) < 60 and days[-1] == iso(midnight(40))
+    assert len(days) == 101 and days[-1] == iso(midnight(40)), "the log still has the import"
+    kept = query(path_of(broker), "SELECT DISTINCT substr(time, 1, 10) FROM statistics WHERE topic = 'plug/1' ORDER BY 1")
+    assert 20 < len(kept) < 60 and kept[-1] == (days[-1][:10],)
 
 
 def test_each_parameter_of_the_list_works_alone(cluster: Cluster) -> None:

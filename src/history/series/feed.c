@@ -1,0 +1,83 @@
+#include "history/series/feed.h"
+
+static uint32_t
+find_field(const struct series_query *q, struct str path)
+{
+    uint8_t          room[FIELD_PATH_BYTES_MAX];
+    const struct str name = q->match == MATCH_FLAT_NAME ? body_field_flatten(path, room) : path;
+    for (uint32_t i = 0; i < q->field_count; i++)
+        if (q->match == MATCH_ANY || str_eq(name, q->field[i]))
+            return i;
+    return SERIES_NO_FIELD;
+}
+
+static bool
+has_field(const void *query, struct str path)
+{
+    return find_field(query, path) != SERIES_NO_FIELD;
+}
+
+uint32_t
+feed_find_field(const struct feed *f, struct str path)
+{
+    path = path.n > 0 ? path : STR("");
+    return !f->renames || renames_follow(f->renames, &f->leg, &path, has_field, f->query)
+               ? find_field(f->query, path)
+               : SERIES_NO_FIELD;
+}
+
+bool
+feed_counts_messages(const struct feed *f)
+{
+    return f->query->need == NEEDS_ALL &&
+           (!f->renames || renames_follow(f->renames, &f->leg, &(struct str){0}, NULL, NULL));
+}
+
+/* Points with the same time may have different fields, and become one sample, as in InfluxDB.  Of
+ * two fields with one name, the first counts. */
+void
+feed_samples(const struct feed *f, const struct sample *samples, size_t count)
+{
+    const struct reading *readings[SERIES_NO_FIELD + 1];
+    uint32_t              field[DECODED_READINGS_MAX]; /* of each reading of `before` */
+    const struct sample  *before = NULL, *end = samples + count;
+    bool                  counts_messages = feed_counts_messages(f), has_readings = false;
+    for (const struct sample *s = samples; s < end && !f->fold->is_stopped; s++) {
+        if (!feed_has_time(f, s->ms, s->ns))
+            continue;
+        if (counts_messages && !s->is_point) {
+            static const struct series_sum one = {.field = SERIES_MESSAGES, .values.count = 1};
+            feed_sum(f, &one);
+        }
+        if (!has_readings)
+            memset((void *)readings, 0, f->query->field_count * sizeof(struct reading *));
+        for (uint32_t i = s->count; i-- > 0;) {
+            const struct reading *r = &s->reading[i];
+            if (!before || i >= before->count || !block_shares_field(r, &before->reading[i]))
+                field[i] = feed_find_field(f, r->field);
+            readings[r->is_hidden ? SERIES_NO_FIELD : field[i]] = r;
+            has_readings |= !r->is_hidden;
+        }
+        before = s;
+        if (s + 1 < end && s[1].is_point && s[1].ms == s->ms && s[1].ns == s->ns)
+            continue;
+        if (has_readings || f->query->probe == PROBE_NEWEST)
+            f->fold->on_sample(f->fold->ctx, f, s, readings);
+        has_readings = false;
+    }
+}
+
+void
+feed_sum(const struct feed *f, const struct series_sum *sum)
+{
+    if (!f->fold->is_stopped)
+        f->fold->on_sum(f->fold->ctx, f, sum);
+}
+
+void
+feed_name(const struct feed *f, struct str path, unsigned kinds)
+{
+    path = path.n > 0 ? path : STR("");
+    if (!f->renames || renames_follow(f->renames, &f->leg, &path, NULL, NULL))
+        f->fold->on_name(f->fold->ctx, f->leg.to, path, kinds);
+}

@@ -1,0 +1,134 @@
+#include "history/series/planner.h"
+
+#include "base/mem.h"
+#include "core/types/vector.h"
+#include "history/decode/influx_topic.h"
+
+void
+planner_reset(struct planner *p)
+{
+    size_t at = 0;
+    for (struct claim *claim; (claim = map_next(&p->claims, &at));)
+        mem_free(claim);
+    map_fini(&p->claims);
+    buf_fini(&p->milestones);
+    vector_fini(&p->cursor);
+    ids_clear(&p->decoded);
+    *p = (struct planner){p->query, .times = p->query->range};
+}
+
+static bool
+has_topic(const void *claim, const void *topic)
+{
+    return str_eq(((const struct claim *)claim)->topic, *(const struct str *)topic);
+}
+
+struct claim *
+planner_find_claim(const struct planner *p, struct str topic)
+{
+    return p->claims.count > 0 ? map_find(&p->claims, hash64(topic), has_topic, &topic) : NULL;
+}
+
+struct claim *
+planner_claim(struct planner *p, struct str topic, int64_t id)
+{
+    struct claim *claim = mem_new(sizeof *claim + topic.n);
+    uint8_t      *text  = (uint8_t *)(claim + 1);
+    *claim              = (struct claim){str_copy(&text, topic), id, SPAN_NONE, SPAN_NONE, -FAR_MS};
+    map_add(&p->claims, hash64(topic), claim);
+    return claim;
+}
+
+void
+planner_note_missing(struct planner *p, struct claim *claim, struct span times)
+{
+    claim->missing = span_hull(claim->missing, span_common(times, p->gaps));
+    p->missing     = span_hull(p->missing, claim->missing);
+}
+
+/* Returns true if the statistics had counted the message when the query came to its reading. */
+static bool
+was_counted(const struct planner *p, const struct claim *claim, const struct entry *e, int64_t ms)
+{
+    const struct milestone *all = (const void *)p->milestones.p;
+    size_t                  low = 0, high = p->milestones.n / sizeof *all;
+    if (vector_has(&p->cursor, e->mark) || ids_meet(&p->decoded, id_range_of(e->mark)))
+        return true;
+    while (low < high) {
+        size_t                  middle = (low + high) / 2;
+        const struct milestone *m      = &all[middle];
+        if (span_has(m->period, ms) ? claim->id >= m->topic_id
+                                    : (ms < m->period.from) == p->query->is_backward)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low > 0 && span_has(claim->times, ms) && e->lsn < all[low - 1].lsn;
+}
+
+enum sample_verdict
+planner_judge(const struct planner *p, const struct claim *claim, const struct entry *e, int64_t ms)
+{
+    if (!claim || ms < p->kept_from_ms)
+        return SAMPLE_UNKEPT;
+    if (!was_counted(p, claim, e, ms))
+        return SAMPLE_UNCOUNTED;
+    bool is_unread = p->lacks_texts && p->pass == PASS_UNKEPT && span_has(p->times, ms) &&
+                     !ids_meet(&p->decoded, id_range_of(e->mark));
+    return is_unread || span_has(claim->missing, ms) ? SAMPLE_MISSING : SAMPLE_GIVEN;
+}
+
+/* ---- passes ---- */
+
+static struct span
+widen(struct span times)
+{
+    return span_is_empty(times)
+               ? times
+               : (struct span){times.from - READING_LATE_MS, times.until + READING_LATE_MS};
+}
+
+/* A reading may come long after its time, and a written point also long before it. */
+static struct span
+widen_fully(const struct planner *p, struct span times)
+{
+    bool is_written = influx_topic_has_prefix(p->query->filter);
+    return span_is_empty(times)
+               ? times
+               : (struct span){is_written ? -FAR_MS : times.from - READING_AHEAD_MS, FAR_MS};
+}
+
+struct span
+planner_next_pass(struct planner *p)
+{
+    const struct span old = {-FAR_MS, p->claims.count > 0 ? p->kept_from_ms : -FAR_MS};
+    const struct span lost =
+        span_hull(span_hull(p->missing, p->dropped), p->lacks_texts ? p->times : SPAN_NONE);
+    const struct span unkept = span_hull(widen(span_common(p->times, old)), widen_fully(p, lost));
+    if (p->pass < PASS_UNKEPT && !span_is_empty(unkept) && p->query->need != NEEDS_NAMES) {
+        p->pass = PASS_UNKEPT;
+        return unkept;
+    }
+    if (p->pass < PASS_OTHER_TOPICS && p->cursor.count > 0 && !p->has_all_topics) {
+        p->pass = PASS_OTHER_TOPICS;
+        return influx_topic_has_prefix(p->query->filter)
+                   ? SPAN_ALL
+                   : span_hull(widen(p->times), widen_fully(p, p->dropped));
+    }
+    p->pass = PASS_NEWER;
+    /* For figures, any of these messages may have the last reading before the range. */
+    return p->query->need == NEEDS_FIGURES ? SPAN_ALL : widen_fully(p, p->times);
+}
+
+bool
+planner_wants_topic(const struct planner *p, struct str topic)
+{
+    return p->pass == PASS_NEWER ||
+           (planner_find_claim(p, topic) != NULL) == (p->pass == PASS_UNKEPT);
+}
+
+bool
+planner_wants_imports(const struct planner *p)
+{
+    return p->pass == PASS_UNKEPT && !span_is_empty(span_hull(p->missing, p->dropped));
+}

@@ -1,0 +1,212 @@
+#include "history/store/source.h"
+
+#include "base/mem.h"
+#include "history/decode/influx_topic.h"
+#include "history/series/course.h"
+#include "history/store/keeper.h"
+#include "history/store/points.h"
+
+enum {
+    CLAIM_BYTES     = 400, /* about, with its name and its feed */
+    LOOSE_BYTES_MAX = 64 << 20,
+    LOOSE_SHARES    = 4, /* unpacked samples may take one such share of the queries' memory */
+    FED_AT_ONCE     = 16000,
+};
+
+struct source *
+source_new(const struct series_query *query, struct series_fold *fold)
+{
+    struct source *s = mem_new(sizeof *s);
+    memcpy(s, &(struct source){*query, fold, .planner = {&s->query, .times = query->range}},
+           sizeof *s);
+    s->scan = mem_new(sizeof *s->scan);
+    return s;
+}
+
+void
+source_free(struct source *s)
+{
+    if (!s)
+        return;
+    s->fold->source_bytes = 0;
+    planner_reset(&s->planner);
+    decoder_fini(&s->decoder);
+    held_fini(&s->held);
+    scan_fini(s->scan);
+    mem_free(s->scan);
+    mem_free(s);
+}
+
+void
+source_take_room(struct source *s, size_t bytes)
+{
+    bytes += s->fold->courses ? courses_bytes(s->fold->courses) : 0;
+    s->fold->source_bytes =
+        bytes + s->planner.claims.count * CLAIM_BYTES + s->held.loose_bytes + s->held.lasting_bytes;
+    series_fold_take_room(s->fold);
+}
+
+void
+source_restart(struct source *s)
+{
+    planner_reset(&s->planner);
+    if (s->fold->on_clear)
+        s->fold->on_clear(s->fold->ctx);
+}
+
+/* ---- messages ---- */
+
+/* A renamed topic keeps all fields, because each of its legs may want others. */
+static bool
+wants_field(const void *feed, struct str path)
+{
+    return ((const struct feed *)feed)->renames || feed_find_field(feed, path) != SERIES_NO_FIELD;
+}
+
+/* Without statistics, only a written point has types, texts and a time of its own. */
+static struct sample
+decode_fields(struct source *s, const struct entry *e, struct field_choice fields)
+{
+    s->decoder.fields = fields;
+    if (!s->query.rules && !influx_topic_has_prefix(e->topic))
+        return decode_plain_message(&s->decoder, e);
+    const struct reading_rule rule =
+        s->query.rules ? reading_rules_find(s->query.rules, e->topic) : (struct reading_rule){0};
+    struct sample sample = decode_message(&s->decoder, e, &rule);
+    sample.ms            = rule.is_counted || sample.is_point ? sample.ms : e->wall.ms;
+    return sample;
+}
+
+static void
+name_fields(struct source *s, const struct entry *e, struct span times)
+{
+    const struct sample all = decode_fields(s, e, (struct field_choice){0});
+    for (struct feed f = source_feeds(s, e->topic); feed_next(&f, times);)
+        for (uint32_t i = 0; i < all.count; i++)
+            feed_name(&f, all.reading[i].field, reading_kind_bit(&all.reading[i]));
+}
+
+static void
+hold_sample(struct source *s, struct str topic, const struct sample *sample,
+            enum sample_verdict verdict)
+{
+    const struct query_room *room = s->fold->room;
+    struct held_topic       *t    = held_add(&s->held, topic, sample);
+    if (verdict == SAMPLE_UNCOUNTED)
+        t->uncounted = span_hull(t->uncounted, span_around(sample->ms, 1));
+    if (s->held.loose_bytes > LOOSE_BYTES_MAX ||
+        (room && s->held.loose_bytes > room->pool->bytes / LOOSE_SHARES))
+        held_pack(&s->held);
+    s->unfed = s->held.first;
+    source_take_room(s, 0);
+}
+
+/* The second round leaves out the points that arrive meanwhile, so that no third one is needed. */
+static void
+route_sample(struct source *s, struct feed *f, const struct entry *e, struct sample *sample)
+{
+    const struct str          topic      = f->leg.from;
+    const struct claim       *claim      = planner_find_claim(&s->planner, topic);
+    const enum sample_verdict verdict    = planner_judge(&s->planner, claim, e, sample->ms);
+    const bool                is_written = influx_topic_has_prefix(topic);
+    if (verdict == SAMPLE_GIVEN ||
+        (verdict != SAMPLE_MISSING && !span_has(series_query_times(&s->query), sample->ms)))
+        return;
+    if (s->deletions)
+        sample_drop_removed(sample, topic, s->deletions);
+    if (verdict == SAMPLE_MISSING || (verdict == SAMPLE_UNCOUNTED && is_written)) {
+        if (s->round == ROUND_SECOND)
+            return;
+        if (verdict == SAMPLE_MISSING || sample->ms < claim->samples_until_ms)
+            s->round = ROUND_FIRST;
+        hold_sample(s, topic, sample, verdict);
+    } else if (is_written || span_has(s->planner.dropped, sample->ms)) {
+        hold_sample(s, topic, sample, verdict);
+    } else if (!sample->is_point) {
+        while (feed_next(f, (struct span){sample->ms, sample->ms + 1}))
+            feed_samples(f, sample, 1);
+    }
+}
+
+static void
+add_import(struct source *s, const struct entry *e)
+{
+    const struct str topic = reading_find_header(e->headers, STR(POINTS_TOPIC_HEADER));
+    if (topic.n == 0 || !s->allows(s->allows_ctx, topic) ||
+        !reading_rules_find(s->query.rules, topic).is_counted)
+        return;
+    struct feed          f = source_feeds(s, topic);
+    struct points_reader r = {e, e->wall.ms, block_coder_new(), .fields = {wants_field, &f}};
+    while (points_read_block(&r))
+        for (size_t i = 0; i < r.list.count; i++)
+            route_sample(s, &f, e, &r.list.at[i]);
+    block_coder_free(r.coder);
+}
+
+static void
+add_message(struct source *s, const struct entry *e)
+{
+    struct feed   f      = source_feeds(s, e->topic);
+    struct sample sample = decode_fields(s, e, (struct field_choice){wants_field, &f});
+    route_sample(s, &f, e, &sample);
+    if (s->query.need != NEEDS_ALL || s->has_number || !span_has(s->query.range, sample.ms))
+        return;
+    for (f = source_feeds(s, e->topic); feed_next(&f, span_around(sample.ms, 1));)
+        for (uint32_t i = 0; i < sample.count; i++)
+            s->has_number |= reading_is_number(&sample.reading[i]) &&
+                             feed_find_field(&f, sample.reading[i].field) != SERIES_NO_FIELD;
+    name_fields(s, e, span_around(sample.ms, 1));
+}
+
+bool
+source_add(struct source *s, const struct entry *e)
+{
+    if (!span_has(SPAN_ALL, e->wall.ms))
+        return true;
+    if (s->query.need == NEEDS_NAMES)
+        name_fields(s, e, SPAN_ALL);
+    else if (s->planner.pass == PASS_UNKEPT && str_eq(e->topic, STR(POINTS_TOPIC)))
+        add_import(s, e);
+    else
+        add_message(s, e);
+    return !s->fold->is_stopped;
+}
+
+/* ---- held samples ---- */
+
+bool
+source_begin_second_round(struct source *s)
+{
+    if (s->round != ROUND_FIRST || s->fold->is_stopped)
+        return false;
+    s->round = ROUND_SECOND;
+    held_pack(&s->held);
+    source_restart(s);
+    return true;
+}
+
+bool
+source_finish(struct source *s)
+{
+    for (size_t work = 0; s->unfed && !s->fold->is_stopped && work < FED_AT_ONCE; work++) {
+        struct held_topic *t    = s->unfed;
+        struct samples    *list = &t->loose;
+        const bool is_merged = s->round == ROUND_SECOND && planner_find_claim(&s->planner, t->name);
+        if (t->blocks.n > 0) {
+            if (list->count > 0)
+                held_pack(&s->held);
+            s->scan->times = (struct span){-FAR_MS, is_merged ? s->planner.kept_from_ms : FAR_MS};
+            s->scan->held  = t;
+            s->scan->has_begun = scan_next(NULL, NULL, s->scan);
+            list               = &s->scan->samples;
+        } else {
+            samples_sort(list);
+            samples_hide(list);
+        }
+        for (struct feed f = source_feeds(s, t->name); list->count > 0 && feed_next(&f, t->times);)
+            feed_samples(&f, list->at, list->count);
+        work += list->count;
+        s->unfed = s->scan->has_begun ? t : t->next;
+    }
+    return !s->unfed || s->fold->is_stopped;
+}

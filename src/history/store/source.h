@@ -1,0 +1,65 @@
+/* source.h - the one source of readings, which serves a query (history/series/series_query.h).
+ *
+ *     rows, blocks (query.h) --------------------.
+ *                       ^ second round           +--> feeds --> fold
+ *     log --> planner --+-- held samples --------|
+ *                       '-- other messages ------'
+ *
+ * A sample of the log that a point may replace is held until the log has ended.  Usually the held
+ * samples then simply follow the others.  But one may replace a reading that the fold already has,
+ * or belong to a row that the fold has got whole.  The source then clears the fold, and runs a
+ * *second round*, in which the statistics scan the held samples together with their blocks.  Blocks
+ * are a set, so each reading counts once, wherever it comes from.
+ *
+ * history/server/series_source.h runs these steps on the broker's threads. */
+#ifndef HISTORY_STORE_SOURCE_H
+#define HISTORY_STORE_SOURCE_H
+
+#include "history/series/held.h"
+#include "history/series/planner.h"
+#include "history/store/statistics.h"
+
+struct source {
+    const struct series_query query;
+    struct series_fold       *fold;
+
+    /* The read lends these to the source.  Each may be NULL. */
+    const struct deletions   *deletions;
+    const struct rename_view *renames;
+    bool (*allows)(const void *ctx, struct str stored_topic);
+    const void *allows_ctx;
+
+    enum { ROUND_ONLY, ROUND_FIRST, ROUND_SECOND } round;
+    struct planner     planner;
+    struct decoder     decoder;
+    bool               has_number; /* a message has had one for the fold */
+    struct held        held;
+    struct held_topic *unfed; /* source_finish() goes on with this topic, and with this scan */
+    struct scan       *scan;
+};
+
+/* Copies the query.  The fold has to outlive the source. */
+struct source *source_new(const struct series_query *query, struct series_fold *fold);
+/* Accepts NULL. */
+void source_free(struct source *s);
+/* Takes a message of the log.  Returns false if the fold has stopped. */
+bool source_add(struct source *s, const struct entry *e);
+/* Call it after the last pass.  Returns true if the statistics and the log have to be read again.
+ */
+bool source_begin_second_round(struct source *s);
+/* Feeds some held samples.  Call it after the last round, until it returns true. */
+bool source_finish(struct source *s);
+/* Takes back all that the fold has got. */
+void source_restart(struct source *s);
+/* Counts the memory of the source, with this much more. */
+void source_take_room(struct source *s, size_t bytes);
+
+/* Returns the start for feed_next(). */
+static inline struct feed
+source_feeds(const struct source *s, struct str topic)
+{
+    bool is_renamed = s->renames && renames_concern(s->renames->all, topic);
+    return (struct feed){&s->query, s->fold, is_renamed ? s->renames : NULL, {.from = topic}};
+}
+
+#endif
