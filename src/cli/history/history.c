@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "base/when.h"
 #include "cli/args/range_options.h"
+#include "cli/history/cell_time.h"
 #include "cli/history/history_list.h"
 #include "cli/print/chart.h"
 #include "cli/print/colour.h"
@@ -20,6 +21,10 @@
 #define NAME "history"
 
 enum { CONNECT_MS = 3000, COLUMNS_DEFAULT = 80, FIELDS_MAX = 16, EPOCH_DIGITS_MIN = 11 };
+enum { DOUBTS_SHOWN = 10 };
+
+/* Without --step, the broker divides a longer range into days or longer steps. */
+#define DAILY_RANGE_MS (150 * DAY_MS)
 
 static const struct table_column figure_columns[] = {
     {.key = "average", .title = "AVERAGE", .right = true},
@@ -43,6 +48,8 @@ static const struct option_row rows[] = {
     {"with", OPTION_LIST, NULL, "FIGURES",
      "add average (over time), increase (of a meter) or integral (value times hours); total adds "
      "their values for the whole range to CSV"},
+    {"counter", OPTION_TEXT, NULL, "KIND",
+     "show the increase of a lifetime, restarting or net counter; also FIELD:KIND,..."},
     {"list", OPTION_FLAG, NULL, "", "list the topics and fields that have statistics"},
     {"chart", OPTION_FLAG, NULL, "", "print only the charts, even without a terminal"},
     {"csv", OPTION_FLAG, NULL, "", "print a table for spreadsheets"},
@@ -76,11 +83,13 @@ static const struct command_line usage = {
 /* ---- the request ---- */
 
 struct query {
-    struct hearsay_pair param[FIELDS_MAX + FIGURES + 8];
+    struct hearsay_pair param[FIELDS_MAX + FIGURES + 10];
     size_t              count;
     char                since[FROM_BOUND_BYTES], until[FROM_BOUND_BYTES], step[FROM_BOUND_BYTES];
     bool                is_json;
-    bool                is_new; /* an older broker would ignore a parameter */
+    bool                is_new;   /* an older broker would ignore a parameter */
+    bool                has_days; /* --step is a day or longer */
+    const char         *counter;
 };
 
 static bool
@@ -115,8 +124,12 @@ read_figures(struct query *q, const struct options *o)
             }
             is_wanted[index] = true;
         }
-    for (size_t i = 0; i < FIGURES; i++)
+    q->counter = options_text(o, "counter");
+    add_parameter(q, "counter", q->counter);
+    for (size_t i = 0; i < FIGURES; i++) {
+        is_wanted[i] |= q->counter && strcmp(figure_columns[i].key, "increase") == 0;
         add_parameter(q, "with", is_wanted[i] ? figure_columns[i].key : NULL);
+    }
     add_parameter(q, "with", is_wanted[FIGURES] ? "total" : NULL);
     return true;
 }
@@ -170,7 +183,8 @@ read_query(struct query *q, const struct options *o)
     snprintf(q->step, sizeof q->step, "%llums", (unsigned long long)step_ms);
     for (size_t i = 0; i < fields->count; i++)
         add_parameter(q, "field", fields->text[i]);
-    q->is_new = zone || fields->count > 1;
+    q->has_days = is_calendar || step_ms >= DAY_MS;
+    q->is_new   = zone || fields->count > 1;
     add_parameter(q, "tz", zone);
     add_parameter(q, "value", columns);
     add_parameter(q, "since", since);
@@ -181,12 +195,12 @@ read_query(struct query *q, const struct options *o)
     return read_figures(q, o);
 }
 
-/* A broker that knows `with` refuses an unknown figure.  An older one ignores the parameter. */
+/* A broker that knows the parameter refuses a wrong value.  An older one ignores it. */
 static bool
-ignores_figures(struct hearsay *h, const char *path)
+ignores_parameter(struct hearsay *h, const char *path, const char *name)
 {
-    static const struct hearsay_pair probe[] = {
-        {"with", "?"}, {"since", "0"}, {"until", "0"}, {"early", "1"}};
+    const struct hearsay_pair probe[] = {
+        {name, "?"}, {"with", "increase"}, {"since", "0"}, {"until", "0"}, {"early", "1"}};
     const char *body;
     size_t      bytes;
     return hearsay_get(h, path, probe, sizeof probe / sizeof *probe, &body, &bytes) == HEARSAY_OK;
@@ -200,10 +214,13 @@ fetch_series(struct hearsay *h, const struct options *o, const struct query *q, 
     const char *body = "";
     buf_init(&path, 0);
     buf_sayf(&path, "/series/%s%c", options_value(o, "topic")->text[0], '\0');
-    if (options_value(o, "with")->count > 0 && ignores_figures(h, (const char *)path.p)) {
+    const char *newest = q->counter                            ? "counter"
+                         : options_value(o, "with")->count > 0 ? "with"
+                                                               : NULL;
+    if (newest && ignores_parameter(h, (const char *)path.p, newest)) {
         cli_sayf(o,
-                 "%s runs an older release that has no --with: upgrade it, or use another broker\n",
-                 hearsay_broker(h));
+                 "%s runs an older release that has no --%s: upgrade it, or use another broker\n",
+                 hearsay_broker(h), newest);
         buf_fini(&path);
         return EXIT_REFUSED;
     }
@@ -417,15 +434,48 @@ explain_missing(const struct options *o, const struct view *all)
 }
 
 static void
+explain_doubt(const struct options *o, const struct view *series)
+{
+    struct buf name = {0}, kind = {0};
+    view_show(view_get(series, "topic"), &name);
+    if (view_raw(series, "field").n > 0) {
+        buf_sayf(&name, "#");
+        view_show(view_get(series, "field"), &name);
+    }
+    if (view_get(series, "likely_counter")) {
+        view_show(view_get(series, "likely_counter"), &kind);
+        cli_sayf(o,
+                 "the increase of %.*s is doubtful: it looks like a %.*s counter, which would give "
+                 "%.10g. If so, add --counter %.*s, or set counter in its [topic] section\n",
+                 STR_ARG(buf_str(&name)), STR_ARG(buf_str(&kind)),
+                 number_member(series, "likely_increase"), STR_ARG(buf_str(&kind)));
+    }
+    const double hours = number_member(series, "held_ms") / HOUR_MS;
+    if (hours > 0)
+        cli_sayf(o,
+                 "the figures of %.*s are doubtful: one value counts for %.1f %s without a new "
+                 "reading. If the device was off, set stale-after in its [topic] section\n",
+                 STR_ARG(buf_str(&name)), hours < 48 ? hours : hours / 24,
+                 hours < 48 ? "hours" : "days");
+    buf_fini(&name);
+    buf_fini(&kind);
+}
+
+static void
 explain_figures(const struct options *o, const struct view *all)
 {
     struct view series;
     double      leaps          = 0;
     bool        is_approximate = false;
+    int         doubt_count    = 0;
     for (struct str rest = view_items(view_get(all, "series")); next_object(&rest, &series);) {
         leaps += number_member(&series, "leaps");
         is_approximate |= view_get(&series, "approximate") != NULL;
+        if (view_get(&series, "doubtful") && ++doubt_count <= DOUBTS_SHOWN)
+            explain_doubt(o, &series);
     }
+    if (doubt_count > DOUBTS_SHOWN)
+        cli_sayf(o, "%d series are doubtful in all; --json shows each\n", doubt_count);
     if (leaps > 0)
         cli_sayf(o, "the increase leaves out %.0f leap%s, as of a replaced meter\n", leaps,
                  leaps == 1 ? "" : "s");
@@ -444,9 +494,12 @@ static int
 explain_csv(struct hearsay *h, const struct options *o, struct query q)
 {
     const char *columns = options_text(o, "columns");
-    const char *figure  = options_value(o, "with")->count > 0 ? "average" : NULL;
+    const char *figure  = NULL;
     struct str  answer;
     struct view all;
+    for (size_t i = 0; i < q.count; i++)
+        if (strcmp(q.param[i].name, "with") == 0 && strcmp(q.param[i].value, "total") != 0)
+            figure = q.param[i].value;
     for (size_t i = 0; columns && i < FIGURES; i++)
         figure = strcmp(columns, figure_columns[i].key) == 0 ? columns : figure;
     if (!figure)
@@ -458,6 +511,49 @@ explain_csv(struct hearsay *h, const struct options *o, struct query q)
     if (code == EXIT_OK && view_open(&all, answer))
         explain_figures(o, &all);
     return code;
+}
+
+/* Returns true if the option has a date or time whose offset differs from that of the steps.  A
+ * time without an offset is in the zone of --tz, or else in this machine's. */
+static bool
+is_in_other_zone(const struct options *o, const char *name, const struct zone *zone,
+                 struct wall now)
+{
+    const struct str text =
+        text_clean_value(str_of(options_text(o, name) ? options_text(o, name) : ""));
+    struct wall      when;
+    struct cell_time own = {0};
+    struct tm        local;
+    if (when_is_now(text) || !when_parse(text, now, &when))
+        return false;
+    size_t at = str_index(text, ':');
+    while (at < text.n && !strchr("Zz+-", text.p[at]))
+        at++;
+    if (at < text.n && cell_time_parse_zone(str_cut(text, at, text.n), &own))
+        return own.offset_ms != zone_offset_ms(zone, when.ms);
+    return !zone && localtime_r(&(time_t){(time_t)(when.ms / 1000)}, &local) &&
+           local.tm_gmtoff != 0;
+}
+
+static void
+explain_zone(const struct options *o, const struct query *q)
+{
+    const char       *name = options_text(o, "tz");
+    struct zone      *zone = name ? zone_open(str_of(name)) : NULL;
+    const struct wall now  = {(int64_t)time(NULL) * 1000};
+    struct wall       since, until;
+    if (!when_parse_past(str_of(q->until), now, &until))
+        until = now;
+    const bool has_days = q->has_days || (!options_text(o, "step") &&
+                                          when_parse_past(str_of(q->since), now, &since) &&
+                                          until.ms - since.ms >= DAILY_RANGE_MS);
+    if (has_days && (zone || !name) &&
+        (is_in_other_zone(o, "since", zone, now) || is_in_other_zone(o, "until", zone, now)))
+        cli_sayf(o,
+                 "days begin at midnight in %s, but the range was given in another zone: for the "
+                 "days of that zone, name it with --tz\n",
+                 name ? name : "UTC");
+    mem_free(zone);
 }
 
 /* Returns the exit code. */
@@ -522,6 +618,8 @@ cli_history(int argc, char **argv)
         code = query.is_json || is_csv(&o) ? print_unchanged(answer) : print_series(h, &o, answer);
     if (code == EXIT_OK && !is_list && is_csv(&o))
         code = explain_csv(h, &o, query);
+    if (code == EXIT_OK && !is_list)
+        explain_zone(&o, &query);
     hearsay_close(h);
     return code;
 }

@@ -159,6 +159,7 @@ def test_rows_of_an_earlier_release_are_approximate(cluster: Cluster) -> None:
     old = add_old(cluster, free_ports(1)[0]).start()
     import_year(old, "year")
     assert "older release" in old.cli("history", "--topic", "year", "--with", "average").stderr
+    assert "no --counter" in old.cli("history", "--topic", "year", "--counter", "net").stderr
     old.stop()
     broker = cluster.add(old.port, args=ON).start()
     settle(broker)
