@@ -6,7 +6,7 @@ import {isFilter} from "./catalog.js";
 import {SOURCES_MAX} from "./chart.js";
 import {readRetained, readValues} from "./messages.js";
 import {resolve} from "./ranges.js";
-import {KINDS, PERIODS} from "./series.js";
+import {COUNTERS, KINDS, PERIODS} from "./series.js";
 import {bytes} from "./words.js";
 
 const PREFIX = "$boards/", BYTES_MAX = 64000, ITEMS_MAX = 100, BOARD_SOURCES_MAX = 200, BOARDS_MAX = 200, TEXT_MAX = 100;
@@ -23,6 +23,7 @@ function checkSource(source, mayBeFilter) {
   if (!isText(source.field ?? "", 256)) throw new Error("has a “field” that is not a string of up to 256 characters");
   if (source.as && !KINDS.has(source.as)) throw new Error("has an “as” other than line, meter, energy or state");
   if (source.per && !PERIODS.has(source.per)) throw new Error("has a “per” other than hour, day, month or year");
+  if (source.counter && !COUNTERS.has(source.counter)) throw new Error("has a “counter” other than lifetime, restarting or net");
 }
 
 function checkItem(item) {

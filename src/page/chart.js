@@ -4,14 +4,14 @@ import {events} from "./broker.js";
 import {csvOf} from "./csv.js";
 import {labelOf, meaningOf} from "./directory.js";
 import {Plot, stateOf} from "./plot.js";
-import {asChanges, DAY_MS, fixedRange, resolve} from "./ranges.js";
+import {asChanges, DAY_MS, fixedRange, HOUR_MS, resolve} from "./ranges.js";
 import {nounOf, unitOf} from "./readings.js";
-import {KINDS, PERIODS, Series} from "./series.js";
+import {COUNTERS, KINDS, PERIODS, Series} from "./series.js";
 import {digitsOf} from "./values.js";
 import {breakable, changed, count, dateAndTime, dateOf, hashOf, link, make, many, repeat, rounded, saveFile, visible} from "./words.js";
 
 export const SOURCES_MAX = 16;
-const COLORS = 8, UPDATE_MS_MIN = 1000, UPDATE_MS_MAX = 60000;
+const COLORS = 8, DOUBTS_SHOWN = 3, UPDATE_MS_MIN = 1000, UPDATE_MS_MAX = 60000;
 
 // ---- sources in a URL: topic=a&field=x&topic=b&field=y&as=meter&per=month ----
 
@@ -22,13 +22,14 @@ export function sourcesIn(query) {
     else if (name === "field" && sources.length > 0) sources.at(-1).field = value;
     else if (name === "as" && sources.length > 0 && KINDS.has(value)) sources.at(-1).as = value;
     else if (name === "per" && sources.length > 0 && PERIODS.has(value)) sources.at(-1).per = value;
+    else if (name === "counter" && sources.length > 0 && COUNTERS.has(value)) sources.at(-1).counter = value;
   }
   return sources.slice(0, SOURCES_MAX);
 }
 
 export function hashOfChart(sources, range) {
   const pairs = [];
-  for (const {topic, field, as, per} of sources) pairs.push(["topic", topic], ["field", field], ["as", as], ["per", per]);
+  for (const {topic, field, as, per, counter} of sources) pairs.push(["topic", topic], ["field", field], ["as", as], ["per", per], ["counter", counter]);
   pairs.push(["since", range.since], ["until", range.until]);
   return hashOf("charts", "", pairs.filter(pair => pair[1]));
 }
@@ -69,8 +70,8 @@ function asEnergy(track) {
 
 /** Returns the value and the remarks for a whole track. Only the average of a switch is a share of time. */
 function summarize(track) {
-  const {points, kind, unit, isBinary, words: [off, on], whole: {average, increase, integral, leaps, approximate}} = track, {last} = points.at(-1);
-  const remark = (...parts) => [...parts, approximate && "approximate"].filter(Boolean).join(" · ");
+  const {points, kind, unit, isBinary, words: [off, on], whole: {average, increase, integral, leaps, approximate, doubtful}} = track, {last} = points.at(-1);
+  const remark = (...parts) => [...parts, approximate && "approximate", doubtful && "doubtful"].filter(Boolean).join(" · ");
   if (kind === "meter") return [`${rounded(increase)}${unit}`, remark("in total", leaps && `without ${many(leaps, "leap")}`)];
   if (kind === "state") return [last !== 0 ? on : off, remark(isBinary && average !== null && `${on.toLowerCase()} for ${Number((100 * average).toPrecision(3))} % of the time`)];
   const min = Math.min(...points.map(point => point.min)), max = Math.max(...points.map(point => point.max)), [energyUnit, divisor] = energyUnitOf(track);
@@ -96,8 +97,9 @@ export class Chart {
     this.plot = new Plot(time => this.paintValues(time), onZoom && ((since, until) => onZoom(fixedRange(since, until))));
     this.caption = make("p", "caption note");
     this.notes = make("p", "empty", "Loading…");
+    this.doubts = make("div", "doubts");
     this.legend = make("ul", "legend");
-    this.element = make("div", "plot", this.plot.svg, this.caption, this.legend, this.notes);
+    this.element = make("div", "plot", this.plot.svg, this.caption, this.legend, this.doubts, this.notes);
     events.addEventListener("announced", () => this.series.forEach(series => series.reload()), {signal: this.run.signal});
     this.update().then(() => repeat(() => this.update(), 0, this.run.signal));
   }
@@ -135,10 +137,29 @@ export class Chart {
     const names = JSON.stringify(tracks.map(track => [track.name, track.kind]));
     if (names !== this.names) this.legend.replaceChildren(...tracks.map((track, i) => this.legendRow(track, i)));
     Object.assign(this, {tracks, names, since, until});
+    this.paintDoubts();
     // A bar covers its whole step, so the axis reaches from the first one's start to the last one's end.
     const meters = tracks.filter(track => track.kind === "meter");
     this.plot.show({tracks, since: Math.min(since, ...meters.map(track => track.points[0].time)),
       until: Math.max(until, ...meters.map(track => track.points.at(-1).end))});
+  }
+
+  /** Names the remedy for each doubtful figure. A tile shows no figure of a line or a strip, and so no doubt about it. */
+  paintDoubts() {
+    const doubtful = this.tracks.filter(track => track.whole.doubtful && (track.kind === "meter" || !this.element.closest(".tile")));
+    const notes = doubtful.slice(0, DOUBTS_SHOWN).map(track => make("p", "warning", ...this.describeDoubt(track)));
+    if (doubtful.length > DOUBTS_SHOWN) notes.push(make("p", "warning", `${count(doubtful.length)} series are doubtful in all.`));
+    if (notes.map(note => note.textContent).join("") !== this.doubts.textContent) this.doubts.replaceChildren(...notes); // a link keeps its focus
+  }
+
+  describeDoubt({source, name, unit, whole: {likely_counter: counter, likely_increase: increase, held_ms: heldMs}}) {
+    if (!counter) {
+      const held = heldMs < 2 * DAY_MS ? many(Math.ceil(heldMs / HOUR_MS), "hour") : many(Math.round(heldMs / DAY_MS), "day");
+      return [`The figures of ${name} are doubtful: one value counts for about ${held} without a new reading. If the device was off, set “stale-after” in its [topic] section.`];
+    }
+    const declared = hashOfChart(this.sources.map(one => one === source ? {...one, counter} : one), this.range);
+    return [`The total of ${name} is doubtful: it looks like a ${counter} counter, which would give ${rounded(increase)}${unit}. `,
+      link(declared, `Show it as a ${counter} counter`), `, or set “counter = ${source.field && `${visible(source.field)}:`}${counter}” in its [topic] section.`];
   }
 
   legendRow(track, index) {

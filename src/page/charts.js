@@ -10,7 +10,7 @@ import {findSeries, withValues} from "./finder.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn, resolve} from "./ranges.js";
 import {nounOf} from "./readings.js";
-import {hasBars, KINDS, PERIODS} from "./series.js";
+import {COUNTERS, hasBars, KINDS, PERIODS} from "./series.js";
 import {breakable, button, count, find, make, repeat, visible} from "./words.js";
 
 const TYPING_MS = 150, VALUES_MS = 5000;
@@ -74,13 +74,15 @@ async function renewValues() {
 repeat(renewValues, VALUES_MS);
 
 function sourceRow(source, index) {
-  const kind = make("select", "", new Option("Automatic", ""), ...[...KINDS].map(([value, text]) => new Option(text, value)));
-  Object.assign(kind, {value: source.as ?? "", ariaLabel: `How to draw ${nameOf(source)}`});
-  kind.addEventListener("change", () => go(sources.with(index, {...source, as: kind.value})));
-  const period = make("select", "", new Option("Automatic bars", ""), ...[...PERIODS.keys()].map(name => new Option(`By ${name}`, name)));
-  Object.assign(period, {value: source.per ?? "", ariaLabel: `Period of each bar for ${nameOf(source)}`});
-  period.addEventListener("change", () => go(sources.with(index, {...source, per: period.value})));
-  return make("li", "", make("span", "", nameOf(source)), kind, ...hasBars(source) ? [period] : [], button("Remove", () => toggle(source), `Remove ${nameOf(source)}`));
+  const menu = (key, label, automatic, choices) => {
+    const select = make("select", "", new Option(automatic, ""), ...[...choices].map(([value, text]) => new Option(text, value)));
+    select.addEventListener("change", () => go(sources.with(index, {...source, [key]: select.value})));
+    return Object.assign(select, {value: source[key] ?? "", ariaLabel: `${label} ${nameOf(source)}`});
+  };
+  const menus = [menu("as", "How to draw", "Automatic", KINDS)];
+  if (hasBars(source)) menus.push(menu("per", "Period of each bar for", "Automatic bars", [...PERIODS.keys()].map(name => [name, `By ${name}`])));
+  if (hasBars(source) && source.as !== "energy") menus.push(menu("counter", "Kind of counter for", "Automatic counter", COUNTERS));
+  return make("li", "", make("span", "", nameOf(source)), ...menus, button("Remove", () => toggle(source), `Remove ${nameOf(source)}`));
 }
 
 search.addEventListener("input", () => {

@@ -21,6 +21,7 @@ import {visible} from "./words.js";
  * @property {number | undefined} decimals
  * @property {string} quantity the `device_class`, such as "temperature" or "door"
  * @property {boolean | undefined} isMeter is undefined if the announcement does not say
+ * @property {boolean} isNet a meter that may also count down
  * @property {boolean} isMinor a setting or a diagnostic figure
  * @property {number} expireMs the age at which a reading is stale, or Infinity
  * @property {Map<string, State>} states by the content in lower case; is empty unless the value has named states
@@ -49,7 +50,7 @@ const WORDS = new Map(
   `act:action avail:available avty:availability cat:category cla:class clsd:closed cmps:components cns:connections
    curr:current dev:device ent:entity exp:expire aft:after ids:identifiers mdl:model meas:measurement mf:manufacturer
    p:platform pct:percentage pl:payload pos:position sa:suggested_area stat:state t:topic temp:temperature tpl:template
-   val:value hum:humidity`
+   val:value hum:humidity lrst:last_reset`
     .split(/\s+/)
     .map(pair => /** @type {[string, string]} */ (pair.split(":"))),
 );
@@ -217,6 +218,7 @@ function readSlot(component, keys, [topicKey, templateKey, slotName, slotQuantit
   const unit = slotName ? slotUnit.replace("°", () => degrees) : lineOf(keys.unit_of_measurement, UNIT_MAX);
   const precision = lineOf(keys.suggested_display_precision ?? keys.sug_dsp_prc);
   const stateClass = lineOf(keys.state_class);
+  const announcesResets = Boolean(keys.last_reset_value_template); // as a net meter, it would lose all at each reset
   const expireS = Number(lineOf(keys.expire_after));
   return templates.map(template => ({
     field: template.field,
@@ -229,6 +231,7 @@ function readSlot(component, keys, [topicKey, templateKey, slotName, slotQuantit
     decimals: /^[0-6]$/.test(precision) && !template.isRaw ? Number(precision) : undefined,
     quantity: template.isRaw ? "" : quantity,
     isMeter: template.isRaw || !stateClass ? undefined : stateClass.startsWith("total"),
+    isNet: !template.isRaw && stateClass === "total" && !announcesResets,
     isMinor: Boolean(keys.entity_category) || keys.enabled_by_default === false || keys.en === false,
     expireMs: expireS > 0 ? 1000 * expireS : Infinity,
     states: slotName ? NO_STATES : statesOf(component, keys),

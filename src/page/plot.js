@@ -118,7 +118,7 @@ export class Plot {
       const from = this.x(point.time), room = this.x(point.end) - from, gap = room > 5 ? room * 0.2 : 0, width = (room - gap) / tracks.length;
       return `M${from + gap / 2 + tracks.indexOf(track) * width} ${y(0)}V${y(point.value)}h${width.toFixed(2)}V${y(0)}Z`;
     });
-    const write = track.points.some(point => point.value >= 100) ? count : rounded;
+    const write = track.points.some(point => Math.abs(point.value) >= 100) ? count : rounded;
     const hasRoom = tracks.length === 1 && track.points.every(point => this.x(point.end) - this.x(point.time) > LETTER_WIDTH * write(point.value).length);
     const label = point => draw("text", {class: "sum", x: this.x((point.time + point.end) / 2), y: y(Math.max(point.value, 0)) - 4, "text-anchor": "middle"}, write(point.value));
     return [draw("path", {class: "bars", d: bars.join("")}), ...hasRoom ? track.points.map(label) : []];

@@ -1,4 +1,4 @@
-// The numbers of one source of a chart. A source is {topic, field, as, per}; its topic may be a filter, which gives a track for each topic.
+// The numbers of one source of a chart. A source is {topic, field, as, per, counter}; its topic may be a filter, which gives a track for each topic.
 //
 // GET /series computes all numbers. A series asks for them again when a message follows the answer's cursor, or a step has passed.
 // A browser opens only six connections to a host. A series therefore has no long poll, and only a few load at a time.
@@ -17,6 +17,8 @@ export const KINDS = new Map([["line", "Line"], ["meter", "Meter increase"], ["e
 /** What a bar may cover. Without `per`, the range decides. */
 export const PERIODS = new Map([["hour", {text: "1h", ms: HOUR_MS}], ["day", {text: "1d", ms: DAY_MS}],
   ["month", {text: "1mo", ms: 30 * DAY_MS, months: 1}], ["year", {text: "1y", ms: 365 * DAY_MS, months: 12}]]);
+/** The kinds of counters. Without `counter`, the topic's section decides, and then the device's announcement. */
+export const COUNTERS = new Map([["lifetime", "Lifetime counter"], ["restarting", "Restarting counter"], ["net", "Net counter"]]);
 export const hasBars = ({topic, field, as}) => as ? as === "meter" || as === "energy" : isMeter(topic, field);
 
 const STEPS_MS = [100, 1000, 2000, 5000, 10000, 30000, ...[1, 5, 10, 30, 60, 120, 360, 720].map(n => n * MINUTE_MS), DAY_MS];
@@ -51,6 +53,15 @@ async function askInZone(path, signal) {
   }
 }
 
+/** A request's kind of counter would override the topic's section, so an announced kind needs a second request. */
+async function askForIncrease(path, {field, counter}, signal) {
+  const answer = await askInZone(counter ? `${path}&counter=${counter}` : path, signal);
+  const isNet = one => !one.counter && meaningOf(one.topic, field)?.isNet;
+  if (!answer.series.some(isNet)) return answer;
+  const net = await askInZone(`${path}&counter=net`, signal);
+  return {...answer, series: answer.series.map(one => (isNet(one) && net.series.find(other => other.topic === one.topic)) || one)};
+}
+
 /** Returns {text, ms}, and for bars their `period`. Bars that would exceed the broker's limit of points get a longer period. */
 function chooseStep(spanMs, source) {
   const ms = STEPS_MS.find(one => spanMs / one <= POINTS) ?? 7 * DAY_MS;
@@ -79,7 +90,7 @@ function convert(figures, {factor, offset}, spanMs) {
   const converted = {...figures}, has = name => typeof figures[name] === "number";
   for (const name of ["min", "mean", "max", "last", "average"].filter(has)) converted[name] = figures[name] * factor + offset;
   if (factor < 0) [converted.min, converted.max] = [converted.max, converted.min];
-  if (has("increase")) converted.increase *= factor;
+  for (const name of ["increase", "likely_increase"].filter(has)) converted[name] *= factor;
   if (has("integral")) converted.integral = figures.integral * factor + offset * (figures.average ? figures.integral / figures.average : spanMs / HOUR_MS);
   return converted;
 }
@@ -117,7 +128,8 @@ export class Series {
     const step = chooseStep(until - since, this.source), from = step.period && isLive ? firstBarOf(this.range, step) : since, isOpen = isLive || until > now();
     const figures = step.period && as !== "energy" ? "increase" : "average,integral";
     const query = `early=1&with=${figures}&step=${step.text}&since=${new Date(from).toISOString()}${isLive ? "" : `&until=${new Date(until).toISOString()}`}${field && `&field=${encodeURIComponent(field)}`}`;
-    const answer = await askInZone(`series/${inPath(topic)}?${query}`, this.signal), ended = performance.now();
+    const path = `series/${inPath(topic)}?${query}`;
+    const answer = await (figures === "increase" ? askForIncrease(path, this.source, this.signal) : askInZone(path, this.signal)), ended = performance.now();
     const fields = answer.fields?.map(one => one || "the whole body").join(", ");
     const omitted = answer.omitted ? `${topic} matches too many topics, so the chart leaves out ${answer.omitted} without a reading in this range.` : "";
     Object.assign(this, {stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
@@ -143,7 +155,7 @@ export class Series {
     }).filter(point => point.value !== null);
     const isSwitch = ["state", "other"].includes(quantity.name) || !points.every(point => point.max === 0); // an idle plug has 0 W
     const kind = step.period ? "meter" : as || (isSwitch && isBinary && !meaning?.unit && !meaning?.scale ? "state" : "line");
-    return {topic, field, kind, isEnergy, isBinary, meaning, words, quantity, stepMs: step.ms, period: step.period, from, whole, points};
+    return {source: this.source, topic, field, kind, isEnergy, isBinary, meaning, words, quantity, stepMs: step.ms, period: step.period, from, whole, points};
   }
 
   /** Returns a track for each topic, with the points whose steps end after `since`. Its `whole` has the figures of the range. */

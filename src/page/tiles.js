@@ -14,7 +14,7 @@ import {age, hashOf, link, make, setText, visible} from "./words.js";
  * @typedef {import("./alarm_states.js").AlarmState} AlarmState
  * @typedef {import("./snapshot.js").Snapshot} Snapshot
  * @typedef {import("./values.js").Shown} Shown
- * @typedef {{topic: string, field: string, as?: string, per?: string}} Source
+ * @typedef {{topic: string, field: string, as?: string, per?: string, counter?: string}} Source
  * @typedef {{since: string, until?: string}} Range
  * @typedef {Partial<Source & Range> & {name?: string, unit?: string, series?: Source[]}} Item an item of a board
  */
@@ -25,7 +25,13 @@ class Tile {
   /** @param {Partial<Source>[]} sources */
   constructor(sources) {
     /** @type {Source[]} */
-    this.sources = sources.map(({topic = "", field, as, per}) => ({topic, field: field ?? "", as, per}));
+    this.sources = sources.map(({topic = "", field, as, per, counter}) => ({
+      topic,
+      field: field ?? "",
+      as,
+      per,
+      counter,
+    }));
     this.silences = this.sources.map(watchSilence);
     /** @type {HTMLElement} */
     this.element = make("div", "card tile");

@@ -118,6 +118,40 @@ def test_a_meter_has_a_bar_for_each_local_day(cluster):
 
 
 @pytest.mark.long
+def test_the_kind_of_a_counter(cluster, tmp_path):
+    """Broken if a doubtful figure lacks its remedy, or if the menu, a board or an announcement does not set the kind."""
+    (tmp_path / "own.conf").write_text('[topic "own"]\ncounter = restarting\n')
+    [broker] = cluster.make(1, args=[*STATISTICS, "--config", str(tmp_path / "own.conf")])
+    start, menu = charts.midnight(5), "'select[aria-label^=\"Kind of counter\"]'"
+    levels = [*range(1000, 1024), *range(1024, 975, -1)]
+    charts.publish(broker, [(topic, {"energy": level}, start + 3600 * i) for topic in ("grid", "own") for i, level in enumerate(levels)])
+    charts.publish(broker, [("plug", {"power": 500 + i}, start + 60 * i) for i in range(200)])
+    with Page(broker.url("/#charts?topic=grid&field=energy&since=7d"), timezoneId="UTC") as page:
+        page.wait(".doubts", "looks like a net counter, which would give -24")
+        page.check()
+        page.click(".doubts a")
+        page.wait(".legend b", "-24")
+        assert page.text(".doubts") == "" and page(f"return page.inputValue({menu})") == "net"
+        page.click("#chart-pin")
+        page.click("#pin-save")
+        page.click("#toast a")
+        page.wait(".tile .legend b", "-24")
+
+        page.go("#charts?topic=plug&field=power&as=energy&since=7d")
+        page.wait(".doubts", "stale-after")
+
+        for topic in "grid", "own":
+            config = {"name": topic, "stat_t": topic, "val_tpl": "{{value_json.energy}}", "stat_cla": "total"}
+            broker.http("POST", f"/topics/homeassistant/sensor/{topic}/config", json.dumps(config).encode(), {"Hearsay-Retain": "1"})
+        page.go("#charts?topic=%2B&field=energy&since=7d")
+        page("await page.reload()")
+        page.wait("#charts .legend b", "-24", timeout=70)
+        assert page.texts("#charts .legend b") == ["-24", "24"]  # a section wins over an announcement
+        page(f"await page.selectOption({menu}, 'restarting'); await page.reload()")
+        page.wait(".legend li:first-child b:text-is('24')")
+
+
+@pytest.mark.long
 def test_a_year_of_a_meter_has_twelve_months(cluster):
     """Broken if the bars of a range such as "1 year", and so their total, cover more than that range."""
     [broker] = cluster.make(1, args=STATISTICS)
