@@ -99,6 +99,7 @@ clear_reach(struct influx_run *r, struct influx_group *g, uint32_t reach)
         if (r->call[i].reach == reach)
             cells_drop_unsettled(r, &g->cells[i]);
     kept_rows_clear(r, &g->rows[reach]);
+    g->surplus = SPAN_NONE;
 }
 
 void
@@ -145,7 +146,7 @@ static void
 keep_row(struct influx_run *r, struct influx_group *g, const struct influx_row *head,
          const struct influx_value *values)
 {
-    kept_rows_trim(r, &g->rows[r->reach]);
+    kept_rows_trim(r, g);
     if (portions_admit_row(r, use_group(r, g), head->ns, values))
         kept_rows_append(r, &g->rows[r->reach], head, values);
 }
@@ -222,6 +223,14 @@ convert_reading(struct influx_run *r, const struct reading *reading, enum influx
 }
 
 static void
+on_words(void *run, struct str topic, uint32_t field)
+{
+    struct influx_run *r = run;
+    if (r->call_count == 0 && r->input == INPUT_MQTT && r->query->request.keeps_texts)
+        names_add(r, &r->word_fields, topic, r->field[field]);
+}
+
+static void
 on_sample(void *run, const struct feed *feed, const struct sample *sample,
           const struct reading *const *readings)
 {
@@ -231,6 +240,8 @@ on_sample(void *run, const struct feed *feed, const struct sample *sample,
     for (uint32_t i = 0; i < r->field_count; i++) {
         r->value[i] = readings[i] ? convert_reading(r, readings[i], r->field_type[i]) : VALUE_NONE;
         has_reading |= readings[i] != NULL;
+        if (readings[i] && reading_is_word(readings[i]))
+            on_words(r, feed->leg.to, i);
     }
     struct influx_series *s = has_reading ? find_series(r, feed->leg.to) : NULL;
     if (s)
@@ -325,6 +336,18 @@ find_last_ms(void *run, struct str topic, uint32_t field)
     return ms;
 }
 
+/* With thousands of series, LIMIT 1 needs only the last block of each, and not its last day. */
+static struct span
+find_needed_times(void *run, struct str topic)
+{
+    const struct influx_series *s = find_series(run, topic);
+    const struct span surplus     = s && s->group_count == 1 ? s->group[0]->surplus : SPAN_NONE;
+    if (span_is_empty(surplus))
+        return SPAN_ALL;
+    return surplus.until < FAR_MS ? (struct span){surplus.until, FAR_MS}
+                                  : (struct span){-FAR_MS, surplus.from};
+}
+
 static bool
 has_enough_in_group(struct influx_run *r, struct influx_group *g)
 {
@@ -364,7 +387,10 @@ fold_connect(struct influx_run *r)
                                      sources_note_name,
                                      on_clear,
                                      .find_last_ms = find_last_ms,
-                                     .room         = r->query->request.room};
+                                     .find_needed_times =
+                                       kept_rows_needed(r) > 0 ? find_needed_times : NULL,
+                                     .on_words = on_words,
+                                     .room     = r->query->request.room};
     r->recent = NULL;
     report_to_source(r);
 }

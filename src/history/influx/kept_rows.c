@@ -111,16 +111,21 @@ kept_rows_needed(const struct influx_run *r)
 }
 
 void
-kept_rows_trim(struct influx_run *r, struct buf *rows)
+kept_rows_trim(struct influx_run *r, struct influx_group *g)
 {
-    size_t needed = kept_rows_needed(r);
-    size_t count =
+    struct buf *rows   = g->rows;
+    size_t      needed = kept_rows_needed(r);
+    size_t      count =
         needed > 0 && kept_rows_count(r, rows) / 2 >= needed ? kept_rows_sort(r, rows) : 0;
     if (count <= needed)
         return;
     if (r->statement->is_descending)
         memmove(rows->p, kept_rows_at(r, rows, count - needed), needed * row_bytes(r));
     shorten_list(r, rows, needed);
+    int64_t ms =
+        time_index(kept_rows_at(r, rows, r->statement->is_descending ? 0 : needed - 1)->ns, MS_NS);
+    g->surplus =
+        r->statement->is_descending ? (struct span){-FAR_MS, ms} : (struct span){ms + 1, FAR_MS};
 }
 
 void

@@ -110,7 +110,7 @@ plan_name(struct influx_run *r, struct influx_node *name)
         sources_use_tag(r, name->text);
     } else if (find_field(r, name->text) != SERIES_NO_FIELD) {
         name->index = find_field(r, name->text);
-    } else if (r->field_count == r->capacity || r->field_count == QUERY_FIELDS_MAX) {
+    } else if (r->field_count == r->capacity) {
         influx_fail(
             r,
             "a statement may have %u fields: name the ones that you need, or choose fewer topics",

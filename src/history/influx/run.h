@@ -43,8 +43,8 @@ enum {
     INFLUX_NAMES_BYTES_MAX = 128 << 20, /* of all tables of names */
     INFLUX_GROUPS_MAX      = 10000,
     INFLUX_SERIES_MAX      = 200000, /* groups times fields; the fields of all topics in a list */
-    INFLUX_COLUMNS_MAX     = 2048,   /* also the fields, and the calls */
-    INFLUX_REACH_MAX       = 4,      /* nested functions that each need one more interval */
+    INFLUX_COLUMNS_MAX     = QUERY_FIELDS_MAX, /* also the fields, and the calls */
+    INFLUX_REACH_MAX       = 4,         /* nested functions that each need one more interval */
     INFLUX_STEPS_MAX       = 200000000, /* of all patterns and expressions of a request */
     INFLUX_PIECE_BYTES     = 240 << 10, /* a longer answer is sent in pieces */
 };
@@ -226,7 +226,8 @@ struct influx_group {
     struct influx_cells *cells;  /* for each call; NULL until the group has a reading */
     struct buf           rows[INFLUX_REACH_MAX + 1];
     uint64_t             census_count, census_bytes; /* of all its rows */
-    bool                 is_skipped;                 /* by the current portion */
+    struct span          surplus;    /* the milliseconds whose rows LIMIT has ruled out */
+    bool                 is_skipped; /* by the current portion */
 };
 
 struct influx_column {
@@ -592,7 +593,7 @@ size_t kept_rows_sort(struct influx_run *r, struct buf *rows);
 /* Returns how many rows of a group can be in the answer or before it, or 0 for any number. */
 size_t kept_rows_needed(const struct influx_run *r);
 /* Drops the rows beyond kept_rows_needed(), once there are many. */
-void kept_rows_trim(struct influx_run *r, struct buf *rows);
+void kept_rows_trim(struct influx_run *r, struct influx_group *g);
 void kept_rows_clear(struct influx_run *r, struct buf *rows);
 
 /* ---- ranks.c ---- */

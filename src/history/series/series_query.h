@@ -33,7 +33,17 @@ enum kind_bit {
     KIND_TEXT    = 1 << READING_TEXT,
     KIND_END     = 1 << READING_END,
     KIND_LONG    = 1 << 8, /* an integer that a double may round */
+    KIND_WORD    = 1 << 9, /* beside KIND_TEXT: a state of an MQTT topic, such as "heat" */
 };
+
+/* Sensors send the other texts instead of a number. */
+static inline bool
+reading_is_word(const struct reading *r)
+{
+    return r->kind == READING_TEXT && r->text.n > 0 &&
+           !str_eq_nocase(r->text, STR("unavailable")) && !str_eq_nocase(r->text, STR("unknown")) &&
+           !str_eq_nocase(r->text, STR("nan"));
+}
 
 static inline unsigned
 reading_kind_bit(const struct reading *r)
@@ -104,6 +114,10 @@ struct series_fold {
     /* With NEEDS_MESSAGES, returns true if the topic's further times are not needed.  An empty
      * topic stands for all.  May be NULL. */
     bool (*has_enough)(void *ctx, struct str topic);
+    /* Returns the times in which the topic's readings can still change the answer.  May be NULL. */
+    struct span (*find_needed_times)(void *ctx, struct str topic);
+    /* Learns that a field has had words, also outside the range.  May be NULL. */
+    void (*on_words)(void *ctx, struct str topic, uint32_t field);
 
     struct query_room *room;                /* NULL: the memory is not counted */
     size_t             bytes, source_bytes; /* that the request and its source hold */

@@ -89,9 +89,10 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
             series[i]->kinds = k;
         if (r->kind == READING_TEXT && (!k || ageing_has_no_room(st)))
             st->refused++;
-        if (!k || ((k->kinds & reading_kind_bit(r)) && span_has(k->days, s->ms)))
+        unsigned kinds = reading_kind_bit(r) | (!has_types && reading_is_word(r) ? KIND_WORD : 0);
+        if (!k || ((k->kinds & kinds) == kinds && span_has(k->days, s->ms)))
             continue;
-        k->kinds |= reading_kind_bit(r);
+        k->kinds |= kinds;
         k->days = span_hull(k->days, span_around(s->ms, DAY_MS));
         field_types_note(st, t, k);
         sqlite3_stmt *q =

@@ -163,6 +163,10 @@ choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed
             chosen.is_idle &= !query_part_needs_kinds(f, k, q->rest);
     if (need == NEEDS_NAMES)
         return;
+    KINDS_EACH (k, t)
+        if ((k->kinds & KIND_WORD) && f->fold->on_words &&
+            feed_find_field(f, k->field) != SERIES_NO_FIELD)
+            f->fold->on_words(f->fold->ctx, f->leg.to, feed_find_field(f, k->field));
     chosen.days =
         span_hull(chosen.days, need == NEEDS_FIGURES ? query_figures_find_days(&q->part, f, t)
                                                      : find_needed_days(q, f, t));

@@ -409,10 +409,14 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
         ids_unite(&p->seen, &p->st->seen);
     }
     claim->samples_until_ms = t->samples_until_ms != 0 ? t->samples_until_ms : FAR_MS;
-    p->feed                 = f;
-    p->claim                = claim;
-    p->period               = period;
-    p->scan.held            = held_find(&p->source->held, t->name);
+    if (f->fold->find_needed_times)
+        period = span_common(period, f->fold->find_needed_times(f->fold->ctx, f->leg.to));
+    if (span_is_empty(period))
+        return;
+    p->feed      = f;
+    p->claim     = claim;
+    p->period    = period;
+    p->scan.held = held_find(&p->source->held, t->name);
     if (f->query->need == NEEDS_FIGURES) {
         if (!query_figures_begin(p, t))
             end_part(p);

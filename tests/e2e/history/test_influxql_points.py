@@ -300,6 +300,38 @@ def test_only_a_word_ends_a_number(cluster: Cluster, args: list[str]) -> None:
         wait_for(lambda: broker.sqlite("SELECT count(*) FROM log WHERE topic = 'unknown'") == ["0"], 20, "retention")
 
 
+def test_a_field_of_words_stays_one_of_words(cluster: Cluster) -> None:
+    [broker] = cluster.make(1, args=READINGS)
+    modes = ["off", "heat", "on", "off"]
+    import_text(broker, f'mqtt_consumer,topic=fan value="low" {START * 10**9}\n')
+    publish(broker, [("hvac", mode) for mode in modes] + [("fan", "off")])
+    publish(broker, [("watts", value) for value in (0, "unavailable", "unknown", "nan", 1)])
+    settle(broker)
+    with Http(broker.restart().port) as http:
+        assert (
+            values(http, "SELECT value FROM hvac")
+            == values(http, "SELECT v FROM (SELECT value AS v FROM hvac)")
+            == modes
+        )
+        assert values(http, "SELECT value FROM mqtt_consumer WHERE time > now() - 1h AND value = 0 GROUP BY topic") == [
+            "off",
+            "off",
+            "off",
+            0,
+        ]
+        assert values(http, "SELECT value * 1 FROM hvac") == [0, None, 1, 0]
+        assert values(http, "SELECT sum(value) FROM (SELECT value FROM hvac)") == [1]
+
+
+@pytest.mark.parametrize("args", [[], READINGS], ids=["log", "readings"])
+def test_a_star_stands_for_a_thousand_fields(cluster: Cluster, args: list[str]) -> None:
+    [broker] = cluster.make(1, args=args)
+    with Http(broker.port) as http:
+        write(http, ["wide " + ",".join(f"f{i:03}={i}" for i in range(1000))])
+        for columns in "*", "last(*)":
+            assert rows(http, f"SELECT {columns} FROM wide")[0][1:] == list(range(1000))
+
+
 def test_previous_and_linear_fill_the_steps_within_a_row(cluster: Cluster) -> None:
     # Broken if an old chart loses its line, or if the power of a meter gets spikes from that.
     [broker] = cluster.make(1, args=ON)
