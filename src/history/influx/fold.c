@@ -99,7 +99,7 @@ clear_reach(struct influx_run *r, struct influx_group *g, uint32_t reach)
         if (r->call[i].reach == reach)
             cells_drop_unsettled(r, &g->cells[i]);
     kept_rows_clear(r, &g->rows[reach]);
-    g->surplus = SPAN_NONE;
+    g->cut_series = NULL;
 }
 
 void
@@ -336,16 +336,18 @@ find_last_ms(void *run, struct str topic, uint32_t field)
     return ms;
 }
 
-/* With thousands of series, LIMIT 1 needs only the last block of each, and not its last day. */
 static struct span
-find_needed_times(void *run, struct str topic)
+find_needed_ns(void *run, struct str topic)
 {
-    const struct influx_series *s = find_series(run, topic);
-    const struct span surplus     = s && s->group_count == 1 ? s->group[0]->surplus : SPAN_NONE;
-    if (span_is_empty(surplus))
-        return SPAN_ALL;
-    return surplus.until < FAR_MS ? (struct span){surplus.until, FAR_MS}
-                                  : (struct span){-FAR_MS, surplus.from};
+    struct influx_run          *r  = run;
+    const struct influx_series *s  = find_series(r, topic);
+    const struct influx_group  *g  = s && s->group_count == 1 ? s->group[0] : NULL;
+    struct span                 ns = {-INT64_MAX, INT64_MAX};
+    if (g && g->cut_series && r->statement->is_descending)
+        ns.from = g->cut_ns + (str_compare(s->name, g->cut_series->name) < 0);
+    else if (g && g->cut_series)
+        ns.until = g->cut_ns;
+    return ns;
 }
 
 static bool
@@ -381,16 +383,16 @@ fold_has_enough(void *run, struct str topic)
 void
 fold_connect(struct influx_run *r)
 {
-    r->fold   = (struct series_fold){r,
-                                     on_sample,
-                                     on_sum,
-                                     sources_note_name,
-                                     on_clear,
-                                     .find_last_ms = find_last_ms,
-                                     .find_needed_times =
-                                       kept_rows_needed(r) > 0 ? find_needed_times : NULL,
-                                     .on_words = on_words,
-                                     .room     = r->query->request.room};
+    r->fold =
+        (struct series_fold){r,
+                             on_sample,
+                             on_sum,
+                             sources_note_name,
+                             on_clear,
+                             .find_last_ms   = find_last_ms,
+                             .find_needed_ns = kept_rows_needed(r) > 0 ? find_needed_ns : NULL,
+                             .on_words       = on_words,
+                             .room           = r->query->request.room};
     r->recent = NULL;
     report_to_source(r);
 }

@@ -122,10 +122,10 @@ kept_rows_trim(struct influx_run *r, struct influx_group *g)
     if (r->statement->is_descending)
         memmove(rows->p, kept_rows_at(r, rows, count - needed), needed * row_bytes(r));
     shorten_list(r, rows, needed);
-    int64_t ms =
-        time_index(kept_rows_at(r, rows, r->statement->is_descending ? 0 : needed - 1)->ns, MS_NS);
-    g->surplus =
-        r->statement->is_descending ? (struct span){-FAR_MS, ms} : (struct span){ms + 1, FAR_MS};
+    const struct influx_row *cut =
+        kept_rows_at(r, rows, r->statement->is_descending ? 0 : needed - 1);
+    g->cut_series = cut->series;
+    g->cut_ns     = cut->ns;
 }
 
 void

@@ -226,8 +226,11 @@ struct influx_group {
     struct influx_cells *cells;  /* for each call; NULL until the group has a reading */
     struct buf           rows[INFLUX_REACH_MAX + 1];
     uint64_t             census_count, census_bytes; /* of all its rows */
-    struct span          surplus;    /* the milliseconds whose rows LIMIT has ruled out */
-    bool                 is_skipped; /* by the current portion */
+    /* LIMIT has ruled out the rows beyond the one of this series and time, unless the first is
+     * NULL. */
+    const struct influx_series *cut_series;
+    int64_t                     cut_ns;
+    bool                        is_skipped; /* by the current portion */
 };
 
 struct influx_column {

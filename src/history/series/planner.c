@@ -34,7 +34,7 @@ planner_claim(struct planner *p, struct str topic, int64_t id)
 {
     struct claim *claim = mem_new(sizeof *claim + topic.n);
     uint8_t      *text  = (uint8_t *)(claim + 1);
-    *claim              = (struct claim){str_copy(&text, topic), id, SPAN_NONE, SPAN_NONE, -FAR_MS};
+    *claim = (struct claim){str_copy(&text, topic), id, SPAN_NONE, SPAN_NONE, -FAR_MS, 0};
     map_add(&p->claims, hash64(topic), claim);
     return claim;
 }
@@ -57,7 +57,7 @@ was_counted(const struct planner *p, const struct claim *claim, const struct ent
     while (low < high) {
         size_t                  middle = (low + high) / 2;
         const struct milestone *m      = &all[middle];
-        if (span_has(m->period, ms) ? claim->id >= m->topic_id
+        if (span_has(m->period, ms) ? claim->rank >= m->rank
                                     : (ms < m->period.from) == p->query->is_backward)
             low = middle + 1;
         else

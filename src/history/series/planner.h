@@ -20,12 +20,13 @@ struct claim {
     struct span times;            /* the statistics give nothing of the topic outside them */
     struct span missing;          /* the query needs samples of these times that the blocks lack */
     int64_t     samples_until_ms; /* a point from this time on replaces nothing that was given */
+    size_t      rank;             /* in the order in which each period is read */
 };
 
 /* From this topic of this period on, the query has seen the messages below the lsn. */
 struct milestone {
     struct span period;
-    int64_t     topic_id;
+    size_t      rank;
     uint64_t    lsn;
 };
 

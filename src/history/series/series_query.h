@@ -114,8 +114,9 @@ struct series_fold {
     /* With NEEDS_MESSAGES, returns true if the topic's further times are not needed.  An empty
      * topic stands for all.  May be NULL. */
     bool (*has_enough)(void *ctx, struct str topic);
-    /* Returns the times in which the topic's readings can still change the answer.  May be NULL. */
-    struct span (*find_needed_times)(void *ctx, struct str topic);
+    /* Returns the first and the last nanosecond in which the topic's readings can still change the
+     * answer.  May be NULL. */
+    struct span (*find_needed_ns)(void *ctx, struct str topic);
     /* Learns that a field has had words, also outside the range.  May be NULL. */
     void (*on_words)(void *ctx, struct str topic, uint32_t field);
 

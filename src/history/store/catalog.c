@@ -8,6 +8,7 @@
 #include "history/store/keeper.h"
 
 #include "base/mem.h"
+#include "history/store/newest.h"
 #include "base/trace.h"
 #include "core/topics/filter.h"
 #include "history/decode/influx_topic.h"
@@ -238,6 +239,7 @@ extend_days(struct statistics *st, struct kept_series *s, int64_t day)
 void
 catalog_extend(struct statistics *st, struct kept_series *s, int64_t ms)
 {
+    newest_raise(s->topic, ms, 0);
     extend_days(st, s, time_index(ms, DAY_MS));
     extend_days(st, &s->topic->messages, time_index(ms, DAY_MS));
 }

@@ -12,6 +12,7 @@
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
 #include "history/store/kinds.h"
+#include "history/store/newest.h"
 #include "history/store/points.h"
 
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
@@ -175,6 +176,7 @@ static void
 note_sample(struct statistics *st, struct kept_topic *t, const struct sample *s)
 {
     keeper_note_stamp(st, s->lamport);
+    newest_raise(t, s->ms, s->ns);
     if (s->is_point && s->lamport >= t->points_until)
         t->points_until = s->lamport + 1;
     if (t->samples_until_ms != 0)

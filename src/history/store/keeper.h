@@ -115,7 +115,9 @@ struct kept_topic {
     struct span     underived; /* hours whose blocks have readings that their rows may lack */
     int64_t         block_bytes, first_block_day; /* no block lies before that day */
     uint64_t        points_until; /* above the Lamport times of its points; saved with the size */
-    int64_t         samples_until_ms;  /* above the times of its samples; 0: not known yet */
+    int64_t         samples_until_ms; /* above the times of its samples; 0: not known yet */
+    int64_t         newest_ns;        /* see newest.h */
+    bool            has_newest;
     int64_t         whole_hour_end_ms; /* of the last hour that admit.c has found not to be bare */
     bool            has_new_size, is_busy; /* the latter: it is in `busy_topics` */
 };

@@ -1,6 +1,7 @@
 #include "history/store/query.h"
 
 #include "base/mem.h"
+#include "history/store/newest.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
@@ -22,6 +23,7 @@ struct chosen_feed {
     struct claim *claim;
     struct span   days;    /* in which it may have readings */
     bool          is_idle; /* it lacks the fields */
+    int64_t       newest_ns;
 };
 
 struct statistics_query {
@@ -30,8 +32,8 @@ struct statistics_query {
 
     enum query_phase phase;
     uint64_t         opening; /* of the file, whose ids mean nothing after a rollback */
-    struct buf  ids, feeds;   /* of the matching topics, and of struct chosen_feed; sorted by id */
-    size_t      count, next;  /* in the first list while choosing, and then in the second */
+    struct buf ids, feeds; /* of the matching topics, and of struct chosen_feed; see rank_feeds() */
+    size_t     count, next;   /* in the first list while choosing, and then in the second */
     struct span period, rest; /* the latter has the times after it, in the query's order */
     struct span held;         /* the times of the held samples of all feeds */
     uint64_t    idle_work;
@@ -141,6 +143,12 @@ find_needed_days(const struct statistics_query *q, const struct feed *f, struct 
     return span_common(days, f->leg.times);
 }
 
+static bool
+wants_newest_first(const struct statistics_query *q)
+{
+    return q->source->query.is_backward && q->source->fold->find_needed_ns;
+}
+
 /* Until a repair ends, the catalog may have the names of deleted fields. */
 static void
 choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed chosen)
@@ -170,6 +178,11 @@ choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed
     chosen.days =
         span_hull(chosen.days, need == NEEDS_FIGURES ? query_figures_find_days(&q->part, f, t)
                                                      : find_needed_days(q, f, t));
+    if (wants_newest_first(q) && q->count > 1 && !t->has_newest) {
+        newest_load(q->part.st, t);
+        q->part.work += WINDOW_WORK + STATEMENT_WORK * (uint64_t)t->field_count;
+    }
+    chosen.newest_ns    = t->newest_ns;
     chosen.claim->times = span_hull(chosen.claim->times, chosen.days);
     buf_append(&q->feeds, (struct str){(const uint8_t *)&chosen, sizeof chosen});
 }
@@ -196,6 +209,28 @@ choose_topic(struct statistics_query *q, int64_t id)
         choose_feed(
             q, t,
             (struct chosen_feed){f, claim, span_common(times, f.leg.times), .is_idle = !held});
+}
+
+static int
+compare_newest(const void *a, const void *b)
+{
+    const struct chosen_feed *x = a, *y = b;
+    if (x->newest_ns != y->newest_ns)
+        return x->newest_ns > y->newest_ns ? -1 : 1;
+    return str_compare(y->claim->topic, x->claim->topic);
+}
+
+/* Feeds have the order of their ids, as in the file, unless the newest may make the others
+ * needless. */
+static void
+rank_feeds(struct statistics_query *q)
+{
+    struct chosen_feed *all   = (void *)q->feeds.p;
+    size_t              count = q->feeds.n / sizeof *all;
+    if (count > 1 && wants_newest_first(q))
+        qsort(all, count, sizeof *all, compare_newest);
+    for (size_t i = 0; i < count; i++)
+        all[i].claim->rank = i;
 }
 
 /* ---- periods ---- */
@@ -283,6 +318,8 @@ static void
 begin_period(struct statistics_query *q)
 {
     const struct chosen_feed *first = (void *)q->feeds.p;
+    if (q->phase == QUERY_CHOOSING)
+        rank_feeds(q);
     drop_finished_feeds(q);
     q->next   = 0;
     q->period = q->count > 0 ? span_around(find_next_day(q) * DAY_MS, DAY_MS) : SPAN_NONE;

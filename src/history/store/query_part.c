@@ -402,17 +402,21 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
 {
     struct planner *planner = &p->source->planner;
     if (p->lsn != p->st->next_lsn || planner->milestones.n == 0) {
-        const struct milestone m = {period, claim->id, p->st->next_lsn};
+        const struct milestone m = {period, claim->rank, p->st->next_lsn};
         buf_append(&planner->milestones, (struct str){(const uint8_t *)&m, sizeof m});
         p->lsn = m.lsn;
         ids_clear(&p->seen);
         ids_unite(&p->seen, &p->st->seen);
     }
     claim->samples_until_ms = t->samples_until_ms != 0 ? t->samples_until_ms : FAR_MS;
-    if (f->fold->find_needed_times)
-        period = span_common(period, f->fold->find_needed_times(f->fold->ctx, f->leg.to));
-    if (span_is_empty(period))
-        return;
+    if (f->fold->find_needed_ns) {
+        const struct span ns = f->fold->find_needed_ns(f->fold->ctx, f->leg.to);
+        period               = span_common(
+                          period, (struct span){time_index(ns.from, MS_NS), time_index(ns.until, MS_NS) + 1});
+        if (span_is_empty(period) ||
+            (t->has_newest && t->newest_ns < ns.from && !held_find(&p->source->held, t->name)))
+            return;
+    }
     p->feed      = f;
     p->claim     = claim;
     p->period    = period;

@@ -300,6 +300,22 @@ def test_only_a_word_ends_a_number(cluster: Cluster, args: list[str]) -> None:
         wait_for(lambda: broker.sqlite("SELECT count(*) FROM log WHERE topic = 'unknown'") == ["0"], 20, "retention")
 
 
+@pytest.mark.ci
+def test_a_limit_skips_no_series_that_has_one_of_its_rows(cluster: Cluster) -> None:
+    [broker], dice = cluster.make(1, args=READINGS), random.Random(1)
+    for hour in range(3):
+        with Http(broker.port) as http:
+            times = [(START + 3600 * hour) * 10**9 + ns for ns in (0, 1, 2, 10**6, 10**6 + 1)]
+            if hour != 1:  # after the restart, only the file knows the newest times
+                write(http, (f"m,k={dice.randrange(30)} x={i} {dice.choice(times)}\n" for i in range(60)))
+            settle(broker)
+            for text in "SELECT * FROM m", "SELECT * FROM m ORDER BY time DESC":
+                everything = rows(http, text)
+                assert all(rows(http, f"{text} LIMIT {count}") == everything[:count] for count in (1, 2, 7, 20))
+        if hour == 0:
+            broker.restart()
+
+
 def test_a_field_of_words_stays_one_of_words(cluster: Cluster) -> None:
     [broker] = cluster.make(1, args=READINGS)
     modes = ["off", "heat", "on", "off"]
@@ -323,6 +339,7 @@ def test_a_field_of_words_stays_one_of_words(cluster: Cluster) -> None:
         assert values(http, "SELECT sum(value) FROM (SELECT value FROM hvac)") == [1]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("args", [[], READINGS], ids=["log", "readings"])
 def test_a_star_stands_for_a_thousand_fields(cluster: Cluster, args: list[str]) -> None:
     [broker] = cluster.make(1, args=args)
