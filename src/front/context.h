@@ -1,7 +1,11 @@
 /* context.h - recognises the standard headers that travel with a message as `meta`.
  *
  * They are `traceparent` and `tracestate` (W3C Trace Context), and the attributes of a CloudEvent
- * in binary mode, such as `ce-type` (CloudEvents 1.0, HTTP binding, section 3.1). */
+ * in binary mode, such as `ce-type` (CloudEvents 1.0, HTTP binding, section 3.1).
+ *
+ * Values pass unchanged.  The binding asks for percent-encoding, but the SDKs for JavaScript, Go
+ * and Java neither encode nor decode, so decoding would turn their source "/a%2Fb" into another
+ * one. */
 #ifndef FRONT_CONTEXT_H
 #define FRONT_CONTEXT_H
 

@@ -52,6 +52,7 @@ def test_context_headers_become_meta_and_refuse_nothing(broker):
             {"traceparent": TRACE, "tracestate": "a=1", "ce-id": "7"},
         ),
         ({"tracestate": "a=1", "ce-id": "7", "Tracestate": "b=2"}, {"tracestate": "a=1,b=2", "ce-id": "7"}),
+        ({"ce-source": "/a%2Fb", "ce-subject": "100% sure"}, {"ce-source": "/a%2Fb", "ce-subject": "100% sure"}),
         ({"ce-id": "7", "Hearsay-Meta-Ce-Id": "mine"}, {"ce-id": "mine"}),
         ({"ce-id": "7", "Ce-Id": "8", "ce-long": "x" * 9000}, {"ce-id": "7"}),
         ({"ce-": "x", "ce-a!": "x", "ce-empty": "", "ce-tab": "a\tb", "tracestate": "x"}, None),
