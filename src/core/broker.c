@@ -321,9 +321,9 @@ probed(struct broker *b, enum err err)
 
 static void
 batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn,
-                const struct msg_set *outranked)
+                const struct rulings *rulings)
 {
-    log_on_stored(b, p, lsn, outranked);
+    log_on_stored(b, p, lsn, rulings);
     live_release(b);
     if (!p->own || p->is_visible)
         return;
@@ -355,7 +355,7 @@ on_persisted(struct broker *b, const struct fact *f)
     switch (p.commit.kind) {
     case COMMIT_BATCH:
         if (err == ERR_OK)
-            batch_persisted(b, &p, f->persisted.lsn_first, f->persisted.outranked);
+            batch_persisted(b, &p, f->persisted.lsn_first, f->persisted.rulings);
         else if (p.is_visible)
             commits_set_aside(&b->commits, &p);
         else if (p.own)

@@ -150,7 +150,7 @@ struct fact {
             enum err              err;         /* OK; FULL or IO: failed, nothing of it is stored */
             uint64_t              lsn_first;   /* of a batch's messages */
             bool                  is_supplied; /* a LATEST has brought a new retained message */
-            const struct msg_set *outranked;   /* of a batch; borrowed, and NULL if none is */
+            const struct rulings *rulings;     /* of a batch; borrowed, and NULL if it has none */
         } persisted;
         struct {
             uint64_t     reader; /* from EFFECT_READ */

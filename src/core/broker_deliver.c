@@ -26,8 +26,9 @@ start(struct broker *b, struct session *s, const struct fact *f)
         session_start_since(&b->sessions, s, &b->journal, f->subscribe.since);
         break;
     case FROM_CURSOR:
-        e = session_start_at(&b->sessions, s, &b->journal, &f->subscribe.cursor,
-                             f->subscribe.cursor_stamp);
+        s->cursor_stamp = s->ignores_gaps ? 0 : f->subscribe.cursor_stamp;
+        e               = session_start_at(&b->sessions, s, &b->journal, &f->subscribe.cursor,
+                                           f->subscribe.cursor_stamp);
         break;
     case FROM_LATEST:
         s->began = b->now;
@@ -135,6 +136,7 @@ broker_pull(struct broker *b, uint64_t session, struct entry *entry)
         entry->topic = entry->headers = entry->body = (struct str){0};
         entry->gap_to                               = entry->mark.seq;
         entry->gap_expired                          = 1;
+        entry->ruling                               = RULING_NONE;
     }
     return e;
 }

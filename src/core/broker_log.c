@@ -18,6 +18,7 @@
 
 #include "base/blob.h"
 #include "core/log/rivals.h"
+#include "core/types/types_expiry.h"
 
 /* With more deferred messages than this, a commit is cheaper than a search for each new reader. */
 enum { SEARCHED_MESSAGES_MAX = 4096 };
@@ -125,8 +126,10 @@ void
 log_show_deferred(struct broker *b)
 {
     for (struct pending *next; b->disk_works && (next = commits_next_to_show(&b->commits));) {
-        if (next->batch->lamport_first <= b->journal.stamp &&
-            rivals_may_exist(&b->journal.tail, next->batch)) {
+        if ((next->batch->lamport_first <= b->journal.stamp &&
+             rivals_may_exist(&b->journal.tail, next->batch)) ||
+            (b->wall.ms - next->batch->wall.ms >= LIFETIME_MS_MIN &&
+             rivals_may_be_cleared(next->batch, b->wall))) {
             next->is_deferred = false;
             commits_flush(&b->commits, &b->out);
             return;
@@ -142,12 +145,12 @@ log_show_deferred(struct broker *b)
 
 void
 log_on_stored(struct broker *b, const struct pending *p, uint64_t lsn,
-              const struct msg_set *outranked)
+              const struct rulings *rulings)
 {
     if (!p->is_visible) {
         show_batch(b, p);
-        if (outranked)
-            tail_set_outranked(&b->journal.tail, outranked);
+        if (rulings)
+            tail_set_rulings(&b->journal.tail, rulings);
         journal_find(&b->journal, p->batch->stream)->urgent = batch_last(p->batch);
         journal_stored(&b->journal, p->batch, lsn);
         sessions_wake(&b->sessions, &b->journal, p->whole ? p->whole : p->batch, lsn);

@@ -199,7 +199,7 @@ void log_show_deferred(struct broker *b);
 void log_end_turn(struct broker *b);
 /* Handles a batch that the store has written at `lsn`.  The caller answers an urgent batch. */
 void log_on_stored(struct broker *b, const struct pending *p, uint64_t lsn,
-                   const struct msg_set *outranked);
+                   const struct rulings *rulings);
 /* Answers `count` publishes from `serial` on.  `p` has their batch, or is NULL if there is none. */
 void log_answer(struct broker *b, uint64_t serial, uint32_t count, enum err err,
                 const struct pending *p);

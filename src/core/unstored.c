@@ -21,6 +21,14 @@ unstored_was_relayed(const struct broker *b, const struct entry *e)
 }
 
 bool
+unstored_is_waiting(const struct broker *b, struct str topic)
+{
+    const struct unstored *u = &b->unstored;
+    return u->retained.count > 0 &&
+           (topic.n == 0 || u->retained_dropped > 0 || retained_table_find(&u->retained, topic));
+}
+
+bool
 unstored_add_line(struct broker *b, struct msg *m, struct str line)
 {
     if (headers_have_line(m->headers, line))

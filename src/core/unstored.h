@@ -61,6 +61,9 @@ struct broker;
 const struct unstored *broker_unstored(const struct broker *b);
 /* Returns true if MQTT subscribers have to skip this message of the log. */
 bool unstored_was_relayed(const struct broker *b, const struct entry *e);
+/* Returns true if a retained message of the topic may still be on its way into the log.  The empty
+ * topic stands for any. */
+bool unstored_is_waiting(const struct broker *b, struct str topic);
 
 /* ---- for core ---- */
 

@@ -239,6 +239,8 @@ uint64_t server_last_repeat(const struct server *s);
 bool server_awaits_repeats(const struct server *s);
 /* Did subscriptions with `takes_relayed` get this message while a disk was full? */
 bool server_was_relayed(const struct server *s, const struct entry *e);
+/* As unstored_is_waiting() in core/unstored.h. */
+bool server_has_unstored(const struct server *s, struct str topic);
 /* Is it visible, or was its stream retired here? */
 bool server_has(const struct server *s, struct mark m);
 /* Take out of a cursor with this highest stamp what was retired here. */
@@ -293,6 +295,7 @@ enum standing_scope {
     STANDING_EARLY,   /* also messages that are not on disk yet */
     STANDING_CLEARED, /* also the empty messages that have cleared a topic, if the engine has them
                        */
+    STANDING_ERASED,  /* also the tombstones, as empty messages that have expired */
 };
 /* standing(ref) follows, with what stands for topics that the valid filter matches, by name from
  * `from` on: about `bytes` of it.  BUSY: too many questions wait. */

@@ -157,7 +157,7 @@ add_common_keys(struct buf *out, const struct entry *e, const struct shown_heade
 {
     if (headers_have_retain(e->headers))
         render(out, STR(",\"retain\":true"));
-    if (e->is_outranked)
+    if (e->ruling == RULING_OUTRANKED)
         render(out, STR(",\"outranked\":true"));
     if (shown->sender.p)
         render_string(out, "sender", sender_find(e->headers));

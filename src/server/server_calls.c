@@ -445,6 +445,12 @@ server_visible_vector(const struct server *s)
 }
 
 bool
+server_has_unstored(const struct server *s, struct str topic)
+{
+    return server_broker(s) && unstored_is_waiting(server_broker(s), topic);
+}
+
+bool
 server_was_relayed(const struct server *s, const struct entry *e)
 {
     return server_broker(s) && unstored_was_relayed(server_broker(s), e);

@@ -58,7 +58,7 @@ CREATE TABLE messages (
     flags   INTEGER NOT NULL,       -- 1 digest only, 2 late, 4 gap, 8 erased; with 8: 16 expired,
                                     -- 32 deleted, 64 was retained, and 256 for each 32 bytes
                                     -- that it has left unused in its page; 128 known to be UTF-8;
-                                    -- 65536 outranked
+                                    -- 65536 times its enum ruling
     digest  BLOB    NOT NULL,       -- over topic, headers and body
     headers TEXT,                   -- "name: value" lines, or see store_trail.h; flags 32 and 64:
                                     -- its tombstone

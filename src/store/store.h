@@ -45,8 +45,8 @@ struct commit_result {
     enum err       err;
     uint64_t       lsn_first;
     bool           is_supplied; /* a retained message without an lsn has come, and is new here */
-    bool           has_outranked;
-    struct msg_set outranked; /* of a batch; only set with `has_outranked` */
+    bool           has_rulings;
+    struct rulings rulings; /* of a batch; only set with `has_rulings` */
 };
 
 /* Call it before each of the next three, which get the answer, and once a second: the wall clock,
@@ -193,8 +193,9 @@ struct standing_read {
     struct str  from; /* the first name that may be wanted; empty: all */
     names_want *want;
     const void *ctx;
-    size_t      bytes_max;   /* stop after the entry that reaches it */
-    bool        wants_empty; /* also return the empty messages that have cleared a topic */
+    size_t      bytes_max;    /* stop after the entry that reaches it */
+    bool        wants_empty;  /* also return the empty messages that have cleared a topic */
+    bool        wants_erased; /* with those, also tombstones, which get ERASED_RETAINED_HEADERS */
 };
 /* Messages that stand for their topics, by name.  `next` gets where to go on; empty: that was the
  * last.  Otherwise as store_read(); a damaged one is left out. */

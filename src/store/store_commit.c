@@ -192,8 +192,10 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     topics_count(&s->topics, topic, &e);
     if (is_plain)
         return ERR_OK;
+    if (m->flags & MSG_WAS_RETAINED)
+        err = retained_msgs_on_expired(s, topic, i, &e);
     if (m->flags & MSG_REPLACED)
-        return eraser_on_erased(s, m, &e);
+        return err == ERR_OK ? eraser_on_erased(s, m, &e) : err;
     if (topic->is_internal)
         return record_table_apply_msg(s, b, i, e.lsn);
     err = retained_msgs_put(s, topic, b, i, e.lsn);
@@ -517,7 +519,8 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
     for (uint32_t i = 0; i < count && e == ERR_OK; i++) {
         uint64_t supplied_count = s->supplied_count;
         s->result               = &result[i];
-        result[i].has_outranked = false;
+        s->arrived              = (struct wall){received.ms - commit[i].waited_ms};
+        result[i].has_rulings   = false;
         result[i].lsn_first     = s->lsn + 1;
         e                       = write_one(s, &commit[i], received);
         result[i].is_supplied   = s->supplied_count != supplied_count;

@@ -30,11 +30,17 @@ enum { ROW_DIGEST_ONLY = 1, ROW_LATE = 2, ROW_GAP = 4, ROW_REPLACED = 8 };
 enum { ROW_EXPIRED = 16, ROW_DELETED = 32, ROW_WAS_RETAINED = 64 };
 /* The headers and the body are valid UTF-8.  It only saves the views the work of finding out. */
 enum { ROW_IS_TEXT = 128 };
-enum { ROW_OUTRANKED = 65536 }; /* see core/types/types_retained.h */
+enum { ROW_RULING_SHIFT = 16, ROW_RULING = 3 << ROW_RULING_SHIFT }; /* an enum ruling */
 enum { ROW_FINAL = ROW_EXPIRED | ROW_DELETED, ROW_SLACK_SHIFT = 8, ROW_SLACK_UNIT = 32 };
 enum { ROW_REASON_SHIFT = 2, ROW_REASON = ROW_REPLACED | ROW_FINAL | ROW_WAS_RETAINED };
 _Static_assert((MSG_REPLACED | MSG_FINAL | MSG_WAS_RETAINED) << ROW_REASON_SHIFT == ROW_REASON,
                "the flags of a row follow from those of its message");
+
+static inline enum ruling
+row_ruling(uint64_t flags)
+{
+    return (enum ruling)((flags & ROW_RULING) >> ROW_RULING_SHIFT);
+}
 
 static inline uint64_t
 row_flags_of(const struct msg *m)
@@ -113,7 +119,8 @@ enum statement {
     SQL_STANDS,
     SQL_CLEARED_DROP,
     SQL_STANDING_DROP,
-    SQL_OUTRANK,
+    SQL_STANDING_TEXT,
+    SQL_RULING,
     SQL_TOPIC_REMOVED,
     SQL_TOMBSTONE,
     SQL_TOMBSTONE_PUT,
@@ -210,7 +217,8 @@ struct store {
     uint64_t       probes;
     uint64_t       standing, standing_from, standing_upto, supplied_count; /* store_retained.c */
 
-    struct commit_result *result; /* of the commit that is being written, or NULL */
+    struct commit_result *result;  /* of the commit that is being written, or NULL */
+    struct wall           arrived; /* when its batch has reached this broker */
 
     struct buf scratch;
 

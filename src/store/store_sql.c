@@ -121,7 +121,8 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_STANDS]          = "SELECT length(body) > 0, stream, seq, lsn, lamport FROM standing"
                             " WHERE topic = ?1",
     [SQL_STANDING_DROP]   = "DELETE FROM standing WHERE topic = ?1",
-    [SQL_OUTRANK]         = "UPDATE messages SET flags = flags | 65536 WHERE lsn = ?1",
+    [SQL_STANDING_TEXT]   = "SELECT wall_ms, headers, body FROM standing WHERE topic = ?1",
+    [SQL_RULING]          = "UPDATE messages SET flags = flags & 65535 | ?2 WHERE lsn = ?1",
     [SQL_TOPIC_REMOVED]   = "UPDATE topics SET removed = removed + 1 WHERE id = ?1",
     [SQL_TOMBSTONE]       = "SELECT " TOMBSTONE_COLUMNS " FROM tombstones b WHERE topic = ?1",
     [SQL_TOMBSTONE_PUT]   = "INSERT INTO tombstones(topic, stream, seq, lamport, hash, in_log)"

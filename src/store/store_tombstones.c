@@ -86,6 +86,7 @@ tombstones_put(struct store *s, struct hash128 key, const struct entry *e)
     enum err      err      = topic ? retained_msgs_find(s, topic, &retained) : ERR_OK;
     if (err != ERR_OK || is_newer(&retained, e))
         return err;
+    s->supplied_count += e->lsn == 0 && retained.body.n > 0;
     if (retained.mark.seq > 0)
         err = retained_msgs_drop(s, topic, &retained);
     if (err == ERR_OK)

@@ -2,11 +2,12 @@
  * faults.
  *
  * Each broker has a cache of each kind.  A cache begins anew with each connection, except one with
- * an MQTT session.  That one subscribes only to the topics without QoS 0, and may move.  A run has
- * these clients only with `--clients caches`.  Their rules are checked here:
+ * an MQTT session and one with a cursor, which may move.  The session subscribes only to the topics
+ * without QoS 0.  A run has these clients only with `--clients caches`.  Their rules are:
  *
  * - cache_is_true: in the end, each cache has the retained messages of its broker.
  * - mark_is_exact: a message is marked exactly if it loses against an earlier one of the log.
+ *   A cursor that has moved gets no mark while a still newer message lies ahead of it.
  * - watch_moves_forward: a watch gets no message that loses against an earlier one.
  * - repeat_has_cause: a clean MQTT session gets no more repeats than its broker has losers. */
 #include "sim/whole/clients/cast.h"
@@ -21,8 +22,9 @@
 enum { TOPICS = 8, DURABLE_TOPICS = 5, VALUES_MAX = 4096, TEXT_BYTES = 200 };
 enum { ANSWER_MS = 6000, RECONNECT_MS = 700 };
 
-enum cache_kind { CLEAN_MQTT, MQTT_SESSION, HTTP_LOG, JSON_LOG, HTTP_WATCH, KINDS };
-static const char *const kind_name[KINDS] = {"clean", "session", "log", "socket", "watch"};
+enum cache_kind { CLEAN_MQTT, MQTT_SESSION, HTTP_LOG, JSON_LOG, HTTP_WATCH, HTTP_CURSOR, KINDS };
+static const char *const kind_name[KINDS] = {"clean",  "session", "log",
+                                             "socket", "watch",   "cursor"};
 
 struct rank {
     uint64_t lamport, stream;
@@ -43,7 +45,7 @@ struct cache {
     uint32_t        broker, start_count, qos;
     struct channel *channel;
     struct line    *line;
-    struct buf      input;
+    struct buf      input, cursor;
     struct content  content;
 };
 
@@ -154,6 +156,12 @@ take_line(struct cache *c, const char *line)
     world_trace("%s gets %s", c->name, line);
     has->has_gap |= strstr(line, "\"gap\"") != NULL;
     has->is_complete |= strstr(line, c->kind == HTTP_WATCH ? "\"complete\"" : "\"cursor\"") != NULL;
+    const char *cursor = strstr(line, "\"cursor\":\"");
+    if (c->kind == HTTP_CURSOR && cursor) {
+        cursor += strlen("\"cursor\":\"");
+        buf_reset(&c->cursor);
+        buf_sayf(&c->cursor, "%.*s", (int)strcspn(cursor, "\""), cursor);
+    }
     if (!strstr(line, "\"retain\":true"))
         return;
     uint64_t          topic = read_after(line, "/durable/", 10) + read_after(line, "/mixed/", 10);
@@ -166,13 +174,14 @@ take_line(struct cache *c, const char *line)
     bool is_marked = strstr(line, "\"outranked\":true");
     if (c->kind == HTTP_WATCH && (loses || is_marked))
         world_violation("watch_moves_forward", "%s gets %s", c->name, line);
-    else if (loses ? !is_marked : is_marked && !has->has_gap && !may_have_trimmed())
+    else if (loses ? !is_marked && c->kind != HTTP_CURSOR
+                   : is_marked && !has->has_gap && !may_have_trimmed())
         world_violation("mark_is_exact", "%s gets %s", c->name, line);
     has->has_missed_winner |= is_marked && !loses; /* the gap for it may still follow */
     world_count("caches: outranked messages", is_marked);
     if (is_marked)
         return;
-    has->best[topic] = rank;
+    has->best[topic] = loses ? best : rank;
     has->value[topic] =
         (uint32_t)read_after(line, is_socket ? "\"message\":\"" : "\"body\":\"", 10);
 }
@@ -197,7 +206,7 @@ on_closed(void *ctx, enum line_end why)
     ((struct cache *)ctx)->line = NULL;
 }
 
-/* HTTP/1.0 has no chunks, so all three kinds get plain lines. */
+/* HTTP/1.0 has no chunks, so all kinds get plain lines. */
 static void
 connect_text(struct cache *c)
 {
@@ -209,15 +218,22 @@ connect_text(struct cache *c)
         buf_sayf(&request, "{\"type\":\"subscribe\",\"topic\":\"value/"
                            "#\",\"cursor\":\"earliest\",\"ack\":true}\n");
     } else {
-        buf_sayf(&request, "GET /%s HTTP/1.0\r\nAccept: application/x-ndjson\r\n",
-                 c->kind == HTTP_WATCH ? "retained/value/%23?watch=1"
-                                       : "topics/value/%23?cursor=earliest");
+        if (c->kind == HTTP_WATCH)
+            buf_sayf(&request, "GET /retained/value/%%23?watch=1");
+        else if (c->cursor.n == 0)
+            buf_sayf(&request, "GET /topics/value/%%23?cursor=earliest");
+        else
+            buf_sayf(&request, "GET /topics/value/%%23?covered=1&cursor=%.*s",
+                     STR_ARG(buf_str(&c->cursor)));
+        buf_sayf(&request, " HTTP/1.0\r\nAccept: application/x-ndjson\r\n");
         if (cast.secret)
             buf_sayf(&request, "Authorization: Bearer %s\r\n", cast.secret);
         buf_sayf(&request, "\r\n");
     }
     /* A read from "earliest" names no gap for the messages that retention has removed. */
-    c->content = (struct content){.has_gap = may_have_trimmed()};
+    if (c->cursor.n == 0)
+        c->content = (struct content){.has_gap = may_have_trimmed()};
+    c->content.is_complete = false;
     buf_reset(&c->input);
     c->line = line_open(SITE_OUTSIDE, c->broker, &events, c);
     line_send(c->line, buf_str(&request));
@@ -248,6 +264,8 @@ keep_connected(void *ctx)
     if (c->line || (c->channel && c->channel->line))
         return;
     if (c->kind == MQTT_SESSION && cast.phase == PHASE_BUSY && plan_has(cast.plan, FAULT_move))
+        c->broker = cast_any_broker();
+    if (c->kind == HTTP_CURSOR && cast.phase == PHASE_BUSY)
         c->broker = cast_any_broker();
     c->start_count = machine_start_count(c->broker);
     (c->kind <= MQTT_SESSION ? connect_mqtt : connect_text)(c);
@@ -298,8 +316,9 @@ judge_cache(const struct cache *c, const struct truth *truth)
 {
     bool has_lost_disk = incident_find(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK,
                                        ANY_BROKER, 0, WORLD_NEVER);
-    /* The cluster may have lost the login, or a value that a session has got. */
-    if (has_lost_disk && (c->kind == MQTT_SESSION || (cast.user && !c->content.is_complete)))
+    /* The cluster may have lost the login, or a value that a session or a cursor has got. */
+    if (has_lost_disk && (c->kind == MQTT_SESSION || c->kind == HTTP_CURSOR ||
+                          (cast.user && !c->content.is_complete)))
         return;
     if (incident_find(1u << INCIDENT_FLIPPED_BIT, 1u << c->broker, 0, WORLD_NEVER))
         return; /* the file may have a damaged value, which the broker withholds */
@@ -307,12 +326,11 @@ judge_cache(const struct cache *c, const struct truth *truth)
         world_violation("mark_is_exact", "%s got a mark, but no winner and no gap", c->name);
     /* A gap accounts only for a value that the log lacks. */
     bool has_gap = c->content.has_gap && c->kind != HTTP_WATCH;
-    /* Messages that bypass a disk are in no log, so nothing marks the loser among them.
-     * They also have repeats of their own (core/unstored.c). */
+    /* Messages that bypass a disk may lose without being in any log. */
     bool has_bypassed   = incident_find(1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK |
                                             1u << INCIDENT_HUNG_DISK,
                                         ANY_BROKER, 0, WORLD_NEVER);
-    bool has_all_topics = c->kind != MQTT_SESSION && !(c->kind == CLEAN_MQTT && has_bypassed);
+    bool has_all_topics = c->kind != MQTT_SESSION;
     world_count("caches: judged", 1);
     for (uint32_t topic = 0; topic < (has_all_topics ? TOPICS : DURABLE_TOPICS); topic++)
         if (c->content.value[topic] != truth->value[topic] && (!has_gap || truth->is_in_log[topic]))

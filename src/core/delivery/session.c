@@ -7,6 +7,7 @@
 #include "core/types/types_marks.h"
 #include "core/types/types_record.h"
 #include "core/types/types_erased.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 
 #include <string.h>
@@ -16,6 +17,7 @@ enum {
     READ_BYTES_SHORT = 4 << 10, /* while clients that do not read hold PAGES_BYTES */
     PAGES_BYTES      = 8 << 20,
     READ_COUNT_MAX   = 4096,
+    RIVAL_LSNS_MAX   = 1024, /* a read from disk is cheaper than a longer search */
     LEAVING_FILTERS  = 1000, /* of closed sessions, that go in a turn */
 };
 
@@ -676,6 +678,39 @@ lacks_text(const struct tail_item *t, uint64_t lsn)
     return !batch_is_gap(t->batch) && t->batch->msg[lsn - t->lsn].flags == MSG_DIGEST_ONLY;
 }
 
+/* The client may have got the winner of its next message at another broker.  Only the store can
+ * tell, but the rest of the tail nearly always rules it out, and the result is then 0.  Otherwise
+ * it is the lsn up to which the store needs the log. */
+static uint64_t
+find_seen_rival(const struct session *s, const struct journal *j, const struct tail_item *t)
+{
+    uint64_t          i = s->lsn - t->lsn, stamp = t->batch->lamport_first + i;
+    const struct msg *m = batch_is_gap(t->batch) ? NULL : &t->batch->msg[i];
+    if (!m || stamp > s->cursor_stamp || !headers_have_retain(m->headers) ||
+        seen_seq(&s->seen, t->batch->stream) >= t->batch->first + i || !wants(s->filters, m->topic))
+        return 0;
+    while ((t = tail_at(&j->tail, t->lsn + batch_lsns(t->batch)))) {
+        const struct batch *b    = t->batch;
+        uint64_t            seen = seen_seq(&s->seen, b->stream);
+        if (t->lsn > s->lsn + RIVAL_LSNS_MAX || (batch_is_gap(b) && b->first <= seen))
+            return t->lsn;
+        for (uint32_t k = 0; k < b->count && b->first + k <= seen; k++)
+            if (b->lamport_first + k >= stamp && str_eq(b->msg[k].topic, m->topic))
+                return t->lsn;
+    }
+    return 0;
+}
+
+/* Returns true if the session has to read its next message from disk, although `t` has it. */
+static inline bool
+needs_store(const struct sessions *all, const struct session *s, const struct journal *j,
+            const struct tail_item *t)
+{
+    return lacks_text(t, s->lsn) ||
+           (t->batch->lamport_first <= s->cursor_stamp && t != &all->borrowed &&
+            !all->is_disk_failing && find_seen_rival(s, j, t) > 0);
+}
+
 /* A gap in memory, or messages that were erased. */
 static bool
 pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item *t,
@@ -684,8 +719,9 @@ pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item
     const struct batch *b         = t->batch;
     uint64_t            i         = s->lsn - t->lsn;
     bool                is_silent = !batch_is_gap(b) && is_no_loss(s, &b->msg[i]);
-    uint64_t            n         = batch_is_gap(b) ? 1 : count_erased(s, b, i, is_silent);
-    uint64_t            last      = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
+    uint64_t            n =
+        batch_is_gap(b) || (is_silent && t->rulings) ? 1 : count_erased(s, b, i, is_silent);
+    uint64_t last = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
 
     *entry = (struct entry){.lsn         = s->lsn,
                             .mark        = {b->stream, b->first + i},
@@ -694,17 +730,21 @@ pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item
                             .lamport     = b->lamport_first + i + n - 1,
                             .wall        = b->wall,
                             .origin      = journal_find(j, b->stream)->origin};
+    if (rulings_at(t->rulings, i) == RULING_CLEARS && wants(s->filters, b->msg[i].topic)) {
+        entry->ruling = RULING_CLEARS;
+        entry->topic  = b->msg[i].topic;
+    }
     s->lsn += n;
     return take_gap(s, entry, entry->lamport);
 }
 
 /* The next wanted message of a batch in memory, or gap. */
 static bool
-pull_tail(struct session *s, const struct journal *j, const struct tail_item *t,
-          struct entry *entry)
+pull_tail(const struct sessions *all, struct session *s, const struct journal *j,
+          const struct tail_item *t, struct entry *entry)
 {
     const struct batch *b = t->batch;
-    while (s->lsn < t->lsn + batch_lsns(b) && !lacks_text(t, s->lsn)) {
+    while (s->lsn < t->lsn + batch_lsns(b) && !needs_store(all, s, j, t)) {
         uint32_t          i = (uint32_t)(s->lsn - t->lsn);
         const struct msg *m = batch_is_gap(b) ? NULL : &b->msg[i];
         if (!m || m->flags & MSG_DIGEST_ONLY) {
@@ -719,17 +759,17 @@ pull_tail(struct session *s, const struct journal *j, const struct tail_item *t,
         note(s, mark, lamport);
         if (is_seen || !wants(s->filters, m->topic))
             continue;
-        *entry = (struct entry){.lsn          = lsn,
-                                .mark         = mark,
-                                .lamport      = lamport,
-                                .wall         = b->wall,
-                                .origin       = journal_find(j, b->stream)->origin,
-                                .topic        = m->topic,
-                                .headers      = m->headers,
-                                .body         = m->body,
-                                .blob         = t->batch,
-                                .late         = t->late,
-                                .is_outranked = msg_set_has(t->outranked, i)};
+        *entry = (struct entry){.lsn     = lsn,
+                                .mark    = mark,
+                                .lamport = lamport,
+                                .wall    = b->wall,
+                                .origin  = journal_find(j, b->stream)->origin,
+                                .topic   = m->topic,
+                                .headers = m->headers,
+                                .body    = m->body,
+                                .blob    = t->batch,
+                                .late    = t->late,
+                                .ruling  = rulings_at(t->rulings, i)};
         return true;
     }
     return false;
@@ -794,14 +834,18 @@ pull_log(struct sessions *all, struct session *s, const struct journal *j, uint6
         }
         if (s->lsn >= end_lsn || waits_for_repair(s))
             return ERR_MORE;
-        if (!t || lacks_text(t, s->lsn)) {
-            if (list_is_empty(&s->wants_disk))
+        if (!t || needs_store(all, s, j, t)) {
+            if (!list_is_empty(&s->wants_disk))
+                return ERR_BUSY;
+            if (t && find_seen_rival(s, j, t) > j->durable_lsn)
+                session_await_commit(all, s, j);
+            else
                 list_push_back(&all->wants_disk, &s->wants_disk);
             return ERR_BUSY;
         }
         if (sweep_join(all, s, j))
             return ERR_BUSY;
-        if (pull_tail(s, j, t, entry)) {
+        if (pull_tail(all, s, j, t, entry)) {
             s->missed = 0;
             all->deliveries += entry->gap_to == 0;
             return ERR_OK;
@@ -865,6 +909,7 @@ sessions_next_read(struct sessions *all, const struct journal *j, struct read *r
                   .lsn           = s->lsn,
                   .lsn_last      = s->until > 0 ? s->until - 1 : j->durable_lsn,
                   .have          = s->seen.more,
+                  .cursor_stamp  = s->cursor_stamp,
                   .since         = s->since,
                   .want          = wants,
                   .want_ctx      = s->filters,

@@ -181,6 +181,7 @@ struct session {
     bool         live_next;     /* live messages and those of the log take turns */
     uint64_t     awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
     uint64_t     deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
+    uint64_t cursor_stamp; /* of the cursor that it began with, if its client heeds marks; or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
 };

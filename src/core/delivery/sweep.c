@@ -8,6 +8,7 @@
 #include "core/types/page.h"
 #include "core/delivery/session.h"
 #include "core/types/types_record.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 
 #include <string.h>
@@ -177,7 +178,9 @@ scan_message(struct sessions *all, const struct entry *e)
             struct sweep_member *c = ((struct session *)all->hits.at[i])->sweep_member;
             if (!c || e->lsn < c->lsn || e->lsn == c->last)
                 continue;
-            if (is_large || c->text.n + c->entries.n > PAGE_BYTES)
+            bool may_have_seen_winner =
+                e->lamport <= c->session->cursor_stamp && headers_have_retain(e->headers);
+            if (is_large || may_have_seen_winner || c->text.n + c->entries.n > PAGE_BYTES)
                 give_page(all, c, e->lsn);
             else
                 keep_entry(w, c, e);
@@ -204,16 +207,16 @@ scan_batch(struct sessions *all, const struct journal *j, const struct tail_item
             return true;
         if (m->flags & MSG_DIGEST_ONLY)
             return false;
-        scan_message(all, &(struct entry){.lsn          = t->lsn + i,
-                                          .mark         = {b->stream, b->first + i},
-                                          .lamport      = b->lamport_first + i,
-                                          .wall         = b->wall,
-                                          .origin       = origin,
-                                          .topic        = m->topic,
-                                          .headers      = m->headers,
-                                          .body         = m->body,
-                                          .late         = t->late,
-                                          .is_outranked = msg_set_has(t->outranked, i)});
+        scan_message(all, &(struct entry){.lsn     = t->lsn + i,
+                                          .mark    = {b->stream, b->first + i},
+                                          .lamport = b->lamport_first + i,
+                                          .wall    = b->wall,
+                                          .origin  = origin,
+                                          .topic   = m->topic,
+                                          .headers = m->headers,
+                                          .body    = m->body,
+                                          .late    = t->late,
+                                          .ruling  = rulings_at(t->rulings, i)});
     }
     return true;
 }

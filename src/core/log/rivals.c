@@ -1,5 +1,7 @@
 #include "core/log/rivals.h"
 
+#include "core/log/batch.h"
+#include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
 
 enum { COMPARISONS_MAX = 16384 }; /* for one batch; a commit is cheaper than more */
@@ -20,6 +22,17 @@ may_have_rival(const struct tail *tail, struct str topic, uint64_t stamp, uint32
             return false;
     }
     return true;
+}
+
+bool
+rivals_may_be_cleared(const struct batch *batch, struct wall now)
+{
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct entry e = batch_entry(batch, i, batch->origin);
+        if (headers_have_retain(e.headers) && entry_is_expired(&e, now))
+            return true;
+    }
+    return false;
 }
 
 bool

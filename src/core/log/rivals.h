@@ -13,5 +13,7 @@
 /* Returns false if no message of `batch` would be outranked at the end of the log.  Returns true if
  * one may be, also if the tail is too short to tell, or if the search would take too long. */
 bool rivals_may_exist(const struct tail *tail, const struct batch *batch);
+/* Returns true if a retained message of `batch` has expired, and may thus get RULING_CLEARS. */
+bool rivals_may_be_cleared(const struct batch *batch, struct wall now);
 
 #endif

@@ -34,8 +34,8 @@ drop_oldest(struct tail *t)
     struct tail_item *oldest = item(t, 0);
     t->bytes -= batch_bytes(oldest->batch);
     blob_drop(oldest->batch);
-    if (oldest->outranked)
-        mem_free(oldest->outranked);
+    if (oldest->rulings)
+        mem_free(oldest->rulings);
     t->first = (t->first + 1) & (t->cap - 1);
     t->count--;
     t->lsn_first = t->count > 0 ? item(t, 0)->lsn : t->lsn_end;
@@ -109,11 +109,11 @@ tail_push(struct tail *t, struct batch *b, bool late)
 }
 
 void
-tail_set_outranked(struct tail *t, const struct msg_set *outranked)
+tail_set_rulings(struct tail *t, const struct rulings *rulings)
 {
     struct tail_item *newest = item(t, t->count - 1);
-    newest->outranked        = mem_new(sizeof *outranked);
-    *newest->outranked       = *outranked;
+    newest->rulings          = mem_new(sizeof *rulings);
+    *newest->rulings         = *rulings;
 }
 
 void

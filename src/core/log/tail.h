@@ -10,7 +10,7 @@ struct tail_item {
     struct batch   *batch;
     bool            late;
     uint64_t        stamp_before; /* the highest stamp of all earlier batches of the log */
-    struct msg_set *outranked;    /* owned; NULL if none of its messages is */
+    struct rulings *rulings;      /* owned; NULL if the batch has none */
 };
 
 struct tail;
@@ -22,8 +22,8 @@ void tail_fini(struct tail *t);
 /* The next of the log; takes a reference of its own.  The oldest go where all are beyond
  * bytes_max; the newest stays, however large: whoever follows is served from it. */
 struct tail_item *tail_push(struct tail *t, struct batch *b, bool late);
-/* Copies the set into the newest item. */
-void tail_set_outranked(struct tail *t, const struct msg_set *outranked);
+/* Copies the rulings into the newest item. */
+void tail_set_rulings(struct tail *t, const struct rulings *rulings);
 /* What is beyond it goes at once, but for the newest. */
 void tail_set_max(struct tail *t, size_t bytes_max);
 /* Nobody needs it now: keep so much of it. */

@@ -84,16 +84,19 @@ batch_is_gap(const struct batch *b)
     return b->gap_last != 0;
 }
 
-/* Some of the messages of one batch: a bit for each index. */
-struct msg_set {
-    uint8_t bits[BATCH_MESSAGES_MAX / 8];
+/* What the store has found when it appended a retained message; see types_retained.h. */
+enum ruling { RULING_NONE, RULING_OUTRANKED, RULING_CLEARS, RULING_REPEATS };
+
+/* The rulings on the messages of one batch: two bits for each index. */
+struct rulings {
+    uint8_t bits[BATCH_MESSAGES_MAX / 4];
 };
 
-/* NULL stands for the empty set. */
-static inline bool
-msg_set_has(const struct msg_set *set, uint64_t index)
+/* NULL stands for a batch without any. */
+static inline enum ruling
+rulings_at(const struct rulings *all, uint64_t index)
 {
-    return set && set->bits[index / 8] >> index % 8 & 1;
+    return all ? (enum ruling)(all->bits[index / 4] >> index % 4 * 2 & 3) : RULING_NONE;
 }
 
 /* The origin of a gap where the stream's first batch never came: no broker knows who published it,
@@ -129,13 +132,13 @@ struct entry {
     struct wall wall;
     struct str  origin; /* "host:port" of the stream's broker, or ORIGIN_UNKNOWN */
     struct str  topic, headers, body;
-    void       *blob;         /* who keeps it keeps these texts; NULL: nobody can */
-    bool        late;         /* stored out of its causal order */
-    bool        is_outranked; /* see types_retained.h */
-    uint64_t    gap_to;       /* not 0: mark.seq .. gap_to of mark.stream are gone */
-    uint64_t    gap_expired;  /* so many before and at gap_to had expired; may exceed the gap */
-    uint64_t    live;         /* not 0: it is stored nowhere; a number of its own in this process */
-    uint64_t    lost;         /* live: so many before it did not wait for this subscription */
+    void       *blob;        /* who keeps it keeps these texts; NULL: nobody can */
+    bool        late;        /* stored out of its causal order */
+    enum ruling ruling;      /* a gap with RULING_CLEARS keeps its topic and its time */
+    uint64_t    gap_to;      /* not 0: mark.seq .. gap_to of mark.stream are gone */
+    uint64_t    gap_expired; /* so many before and at gap_to had expired; may exceed the gap */
+    uint64_t    live;        /* not 0: it is stored nowhere; a number of its own in this process */
+    uint64_t    lost;        /* live: so many before it did not wait for this subscription */
 };
 
 enum topic_statistics { TOPIC_STATISTICS_UNSAID, TOPIC_STATISTICS_YES, TOPIC_STATISTICS_NO };

@@ -16,6 +16,7 @@
 #define EXPIRY_TIMES "must be a time from 1s to 36500d, in whole seconds, such as 10m"
 
 enum { EXPIRY_LINE_BYTES = 40 }; /* enough room for the header line */
+enum { LIFETIME_MS_MIN = 1000 }; /* a message that arrives sooner has not expired on its way */
 
 /* Parses a lifetime as users write it, such as "10m", into *seconds.  Returns false, and leaves
  * *seconds unchanged, if the text breaks the rule in EXPIRY_TIMES. */

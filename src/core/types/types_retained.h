@@ -8,10 +8,17 @@
  * message (MQTT-3.3.1-6).  No client can write the header line itself, and releases that do not
  * know the line pass it on unchanged.
  *
- * A log has its messages in the order of their arrival, so after a partition the loser may follow
- * the winner.  A retained message is *outranked* if it loses against one that this broker has got
- * earlier.  The store decides that when it appends the message, and the mark never changes.  So a
- * reader that ignores outranked messages ends with the broker's retained message. */
+ * A log has its messages in the order of their arrival, so after a partition the last one need not
+ * say what the topic's value is.  The store compares each retained message with the value that it
+ * meets, and records a *ruling*, which never changes:
+ *
+ *     OUTRANKED   it loses against a message that this broker has got earlier
+ *     CLEARS      it wins, but has expired on its way here, and so removes a value
+ *     REPEATS     it is a second copy of the value (core/unstored_copies.h)
+ *
+ * A reader that ignores outranked messages, and gets a clearing for the second kind, ends with the
+ * broker's value.  A reader may also have got the winner at another broker, and skip it here.  For
+ * that reader alone, a message is outranked as well if its cursor covers the topic's winner. */
 #ifndef CORE_TYPES_TYPES_RETAINED_H
 #define CORE_TYPES_TYPES_RETAINED_H
 
@@ -19,6 +26,8 @@
 #include "base/str.h"
 
 #define RETAIN_HEADER "retain: 1\n"
+/* Stands for the headers of a retained message that has been erased. */
+#define ERASED_RETAINED_HEADERS RETAIN_HEADER "meta-message-expiry: 0\n"
 /* Marks a message that has bypassed a full disk, and its later copy if it is retained; see
  * core/unstored.h. */
 #define BYPASS_HEADER "bypass: 1\n"

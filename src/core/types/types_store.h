@@ -219,6 +219,7 @@ struct read {
     enum read_start   start;
     uint64_t          lsn, lsn_last; /* never beyond lsn_last: core knows it persisted */
     struct vector     have;          /* messages it holds are skipped; borrowed */
+    uint64_t          cursor_stamp;  /* up to this stamp, a winner in `have` outranks a message */
     struct wall       since;
     bool              batches;  /* whole batches, for a peer; else messages, for a session */
     read_want        *want;     /* messages: NULL for all */

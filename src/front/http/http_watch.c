@@ -192,7 +192,7 @@ continue_watch(struct conn *c, struct http_conn *h)
         /* A value that has expired on its way still replaces the one that the client has. */
         if (entry_is_expired(&e, server_wall(conn_server(c))))
             e.body = STR("");
-        if (headers_have_retain(e.headers) && !e.is_outranked && !was_in_page(w, &e))
+        if (headers_have_retain(e.headers) && e.ruling != RULING_OUTRANKED && !was_in_page(w, &e))
             send_value(c, h, &e);
     }
 }

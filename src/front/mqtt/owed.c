@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/types/vector.h"
 
-enum { TOPIC_OVERHEAD_BYTES = 96 }; /* a struct owed_topic, and its slot in the map */
+enum { TOPIC_OVERHEAD_BYTES = 104 }; /* a struct owed_topic, and its slot in the map */
 
 static void
 wake_client(void *session)
@@ -83,14 +83,16 @@ mqtt_owed_is_client_ahead(const struct mqtt_session *s)
 void
 mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_delivery delivery)
 {
-    bool is_doubted = s->resumes_by_vector && !s->claim && e->live == 0 &&
+    bool is_outranked = e->ruling == RULING_OUTRANKED;
+    bool has_bypassed = e->live != 0 || server_was_relayed(s->server, e);
+    bool is_doubted   = s->resumes_by_vector && !s->claim && e->live == 0 &&
                       e->lamport <= s->seen_stamp &&
                       (delivery != SENT_FROM_STORE || mqtt_owed_is_client_ahead(s));
     struct owed_topic *topic =
         s->owed ? map_find(&s->owed->by_name, hash64(e->topic), has_name, &e->topic) : NULL;
     if (topic && topic->is_outranked && delivery == SENT_AGAIN)
         return; /* the client may drop the message as a duplicate */
-    if (!e->is_outranked && !is_doubted) {
+    if (!is_outranked && !is_doubted && !has_bypassed) {
         if (topic)
             mqtt_owed_remove(s, topic);
         return;
@@ -101,12 +103,27 @@ mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_deliv
     if (topic) {
         topic->sent         = e->mark;
         topic->device       = mqtt_owed_device(e);
-        topic->is_outranked = e->is_outranked;
+        topic->is_outranked = is_outranked;
+        topic->body_hash    = has_bypassed ? hash64(e->body) : 0;
         list_remove(&topic->link);
-        list_push_back(e->is_outranked ? &owed->outranked : &owed->doubted, &topic->link);
+        list_push_back(is_outranked ? &owed->outranked : &owed->doubted, &topic->link);
     } else if (delivery != SENT_FROM_STORE) { /* or else each repeat would cause another */
-        owed->scope = OWED_ALL;
+        owed->scope = has_bypassed ? OWED_ALL_LATER : OWED_ALL;
     }
+}
+
+void
+mqtt_owed_on_withheld(struct mqtt_session *s, struct str name)
+{
+    struct mqtt_owed *owed = begin_debt(s);
+    if (map_find(&owed->by_name, hash64(name), has_name, &name))
+        return;
+    struct owed_topic *topic = add_topic(s, name);
+    owed->last_order         = s->flights.sent;
+    if (topic)
+        list_push_back(&owed->doubted, &topic->link);
+    else
+        owed->scope = OWED_ALL_LATER;
 }
 
 void

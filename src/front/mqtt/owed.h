@@ -9,6 +9,11 @@
  * message is therefore *doubted* if the session has seen a higher stamp elsewhere.  The client gets
  * a further message only if the doubt proves true.
  *
+ * The same holds whenever the client's messages differ from the log's: if it gets a message that
+ * bypasses the disk, or if a winner is withheld because it counts as relayed or has expired on its
+ * way.  So in each topic, either the client has followed the log, or the session has a note, and
+ * compares it with the broker's value once no message of the topic waits for a disk.
+ *
  * The topics are in memory only.  Beyond the limits, and after a move or a restart, the session
  * knows only that it owes something, and the client gets all its retained messages again. */
 #ifndef FRONT_MQTT_OWED_H
@@ -21,13 +26,15 @@ enum { OWED_SESSION_BYTES_MAX = 2 << 20, OWED_BYTES_MAX = 16 << 20 };
 struct owed_topic {
     struct list link;
     struct str  name;   /* in the same allocation */
-    struct mark sent;   /* the last retained message that the client was sent */
-    uint64_t    device; /* mqtt_owed_device() of that message */
-    bool        is_outranked;
+    struct mark sent;   /* the last retained message that the client was sent, or 0 */
+    uint64_t body_hash; /* if that message has bypassed the disk, since its copy has a new mark */
+    uint64_t device;    /* mqtt_owed_device() of that message */
+    bool     is_outranked;
 };
 
 enum owed_scope {
     OWED_LISTED,    /* only the listed topics */
+    OWED_ALL_LATER, /* any topic, once no message waits for a disk */
     OWED_ALL,       /* any topic */
     OWED_REPEATING, /* deliver/retained.h is sending all topics, also the cleared ones */
 };
@@ -56,6 +63,8 @@ enum owed_delivery { SENT_FROM_LOG, SENT_FROM_STORE, SENT_AGAIN };
 /* Call this for each retained message that the client is sent, except through a share or a group.
  */
 void mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_delivery delivery);
+/* Call this for a retained message of the log that changes the value, but is not sent. */
+void mqtt_owed_on_withheld(struct mqtt_session *s, struct str name);
 /* Call this with the flags of each image that becomes part of the session. */
 void mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags);
 /* Returns a number for the client whose birth or will the message is, or 0 if it is neither. */

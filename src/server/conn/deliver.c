@@ -2,6 +2,7 @@
 
 #include "codec/cursor.h"
 #include "core/types/types_expiry.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/render.h"
@@ -100,6 +101,11 @@ pull_readable(struct conn *c, struct sub *sub, struct entry *entry, bool with_ex
 {
     struct server *s = c->server;
     while (pull_entry(c, sub, entry)) {
+        if (entry->ruling == RULING_CLEARS) {
+            entry->headers = with_expired ? STR(ERASED_RETAINED_HEADERS) : STR(RETAIN_HEADER);
+            entry->body    = STR("");
+            entry->gap_to  = 0;
+        }
         bool is_gap = entry->gap_to != 0;
         if (is_gap ? !entry_trim_gap(entry) : sub->is_checked && !conn_may_read(c, entry->topic))
             continue;
@@ -164,7 +170,7 @@ static bool
 is_same_entry(const struct entry *a, const struct entry *b)
 {
     return a->mark.stream == b->mark.stream && a->mark.seq == b->mark.seq && a->live == b->live &&
-           a->lost == b->lost && a->late == b->late;
+           a->lost == b->lost && a->late == b->late && a->ruling == b->ruling;
 }
 
 struct parcel *
@@ -179,8 +185,11 @@ conn_page_start(struct conn *c, const struct entry *e)
         parcel_drop(d->page.parcel);
         d->page.parcel = parcel_of(buf_str(&text));
         buf_fini(&text);
-        d->page.of =
-            (struct entry){.mark = e->mark, .live = e->live, .lost = e->lost, .late = e->late};
+        d->page.of = (struct entry){.mark   = e->mark,
+                                    .live   = e->live,
+                                    .lost   = e->lost,
+                                    .late   = e->late,
+                                    .ruling = e->ruling};
     }
     parcel_keep(d->page.parcel);
     return d->page.parcel;
@@ -244,7 +253,7 @@ block_of(const struct entry *e)
 
 /* Adds the entry to the totals of the run. Returns true if the run ends with this entry. */
 static bool
-count_entry(struct run *run, const struct entry *e, uint64_t *block)
+count_entry(struct run *run, const struct entry *e, struct wall now, uint64_t *block)
 {
     bool is_last = run->messages + run->gaps > 0 && block_of(e) != *block;
     *block       = block_of(e);
@@ -252,6 +261,10 @@ count_entry(struct run *run, const struct entry *e, uint64_t *block)
     run->wall    = e->wall;
     if (e->headers.n > 0 && entry_expires(e).ms < run->expires.ms)
         run->expires = entry_expires(e);
+    /* The message becomes outranked if a winner arrives that the cursor covers. */
+    if (e->lamport <= run->from.stamp && output_format_is_text(run->face) &&
+        headers_have_retain(e->headers))
+        run->expires.ms = now.ms + 1;
     run->gaps += e->gap_to != 0;
     run->messages += e->gap_to == 0;
     return is_last;
@@ -309,7 +322,7 @@ encode_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *
         uint64_t note = write_entry(c, sub, run->face, &e, render_entry);
         run->note     = note != 0 ? note : run->note;
         is_shared     = is_shared && note != ENCODED_OUTPUT_PRIVATE;
-        is_whole      = count_entry(run, &e, &block);
+        is_whole      = count_entry(run, &e, c->server->wall, &block);
     }
     c->server->conns.out.is_recording = false;
     struct buf *out                   = conn_out(c);
@@ -336,7 +349,7 @@ draft_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *r
         draft     = draft ? draft : parcel_draft(output_format_encode_draft);
         note      = write_ordinary(c, sub, run->face, &e, draft);
         run->note = note != 0 ? note : run->note;
-        if (count_entry(run, &e, &block) || parcel_size(draft) >= room)
+        if (count_entry(run, &e, c->server->wall, &block) || parcel_size(draft) >= room)
             break;
     }
     if (draft)

@@ -135,7 +135,7 @@ report_commit(struct server *s, const struct commit_job *j)
     struct fact fact = {
         .kind      = FACT_PERSISTED,
         .persisted = {j->commit.id, j->result.err, j->result.lsn_first, j->result.is_supplied,
-                      j->result.has_outranked ? &j->result.outranked : NULL},
+                      j->result.has_rulings ? &j->result.rulings : NULL},
     };
     if (j->commit.kind == COMMIT_NOTES && j->commit.id == QUIET_TIME_COMMIT)
         quiet_time_on_saved(s, j->result.err);

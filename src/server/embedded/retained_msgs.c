@@ -58,11 +58,12 @@ want_topic(const void *ctx, struct str topic, struct buf *from)
 void
 run_retained_msgs(struct server *s, struct read_job *j)
 {
-    struct standing_read read = {.from        = buf_str(&j->retained_msgs.from),
-                                 .want        = want_topic,
-                                 .ctx         = &j->retained_msgs,
-                                 .bytes_max   = j->retained_msgs.bytes_max,
-                                 .wants_empty = j->retained_msgs.scope == STANDING_CLEARED};
+    struct standing_read read = {.from         = buf_str(&j->retained_msgs.from),
+                                 .want         = want_topic,
+                                 .ctx          = &j->retained_msgs,
+                                 .bytes_max    = j->retained_msgs.bytes_max,
+                                 .wants_empty  = j->retained_msgs.scope >= STANDING_CLEARED,
+                                 .wants_erased = j->retained_msgs.scope == STANDING_ERASED};
     j->err = store_standing(s->embedded->reader, &read, &j->page, &j->retained_msgs.next);
     if (j->err != ERR_OK)
         j->page = NULL;

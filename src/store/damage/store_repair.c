@@ -266,7 +266,7 @@ struct was {
     bool     is_same;      /* it says as much as the message does without its text */
     bool     has_text;     /* intact, of a message that the peer has erased */
     bool     stays_erased; /* for good, or because the peer has no text either */
-    bool     is_outranked;
+    uint64_t ruling_flags;
 };
 
 static enum err
@@ -286,7 +286,7 @@ look_at(struct repair *r, uint64_t lsn, const struct msg *m, struct was *was)
         was->stays_erased = sql_u64(q, 3) & ROW_REPLACED &&
                             sqlite3_column_type(q, 6) == SQLITE_NULL &&
                             (sql_u64(q, 3) & ROW_FINAL || m->flags & MSG_DIGEST_ONLY);
-        was->is_outranked = was->is_same && sql_u64(q, 3) & ROW_OUTRANKED;
+        was->ruling_flags = was->is_same ? sql_u64(q, 3) & ROW_RULING : 0;
         if (m->flags & MSG_REPLACED) /* a damaged text will not come back */
             was->has_text = hash128_eq(
                 m->digest, marks_digest(sql_bytes(q, 4), sql_bytes(q, 5), sql_bytes(q, 6)));
@@ -367,7 +367,7 @@ write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
         return e;
     r->moved |= !was.is_bare && was.topic != (topic ? topic->id : 0);
     bind_numbers(r, q, &entry);
-    sql_bind_u64(q, 7, r->own.flags | row_flags_of(m) | (was.is_outranked ? ROW_OUTRANKED : 0));
+    sql_bind_u64(q, 7, r->own.flags | row_flags_of(m) | was.ruling_flags);
     commit_bind_text(q, m, topic);
     e = sql_run(r->s->db, q);
     if (e == ERR_OK && m->flags == MSG_DIGEST_ONLY)

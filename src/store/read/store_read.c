@@ -47,9 +47,11 @@ static const char *const text_of[READING_COUNT] = {
                         " digest, lsn FROM standing WHERE length(body) > 0 AND name >= ?1"
                         " ORDER BY name",
     [READ_STANDING_ALL] =
-        "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name,"
-        " r.headers, r.body, r.digest, r.lsn FROM topics t CROSS JOIN standing r ON r.topic = t.id"
-        " WHERE t.name >= ?1 ORDER BY t.name",
+        "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, ifnull(r.name, t.name),"
+        " r.headers, r.body, r.digest, r.lsn FROM topics t LEFT JOIN standing r ON r.topic = t.id"
+        " WHERE t.name >= ?1 AND (?2 OR r.topic IS NOT NULL) ORDER BY t.name",
+    [READ_WINNER]       = "SELECT stream, seq, lamport FROM standing WHERE topic = ?1",
+    [READ_TOMBSTONE]    = "SELECT " TOMBSTONE_COLUMNS " FROM tombstones b WHERE topic = ?1",
     [READ_RETAINED_LOG] = "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name,"
                           " unpacked(m.headers), m.body, m.digest, r.lsn FROM "
                           "standing r JOIN messages m"

@@ -28,6 +28,8 @@ enum reading {
     READ_TOMBSTONES,    /* whose messages are not in the log */
     READ_STANDING,      /* from a name on */
     READ_STANDING_ALL,  /* likewise, with the empty messages, which the index lacks */
+    READ_WINNER,        /* stream, seq and stamp of the retained message of one topic */
+    READ_TOMBSTONE,     /* by its key */
     READ_RETAINED_LOG,  /* the retained message of one topic, with the text that the log has */
     READ_BATCH,         /* the batch that has a seq, or the last before it */
     READ_BATCH_UP,      /* the first batch at or above a seq */
@@ -274,6 +276,12 @@ enum err kept_read(struct store_reader *r, const struct read *read, struct page_
  * nobody. */
 bool kept_is_whole(sqlite3_stmt *q);
 void kept_put(struct page_maker *page, sqlite3_stmt *q, uint64_t lsn);
+
+/* ---- store_retained_read.c ---- */
+
+/* Sets the mark and the stamp of *winner to those of the topic's retained message or tombstone, or
+ * to 0 if it has neither. */
+enum err read_winner(struct store_reader *r, uint64_t topic, struct str name, struct entry *winner);
 
 /* ---- store_records_read.c ---- */
 

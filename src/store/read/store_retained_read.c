@@ -5,8 +5,48 @@
 #include "store/read/store_reader.h"
 
 #include "base/check.h"
+#include "store/store_tombstones.h"
 
 enum { NAMES_MAX = 65536 }; /* names examined in one call, including unwanted ones */
+
+static enum err
+read_tombstone(struct store_reader *r, struct str name, struct entry *found)
+{
+    sqlite3_stmt  *q   = r->sql[READ_TOMBSTONE];
+    struct hash128 key = tombstone_key(name), stored;
+    enum err       e   = ERR_OK;
+    *found             = (struct entry){0};
+    sql_bind_blob(q, 1, key.b, sizeof key.b);
+    while (sql_next(r->db, q, &e))
+        if (!tombstones_read_row(q, &stored, found))
+            *found = (struct entry){0};
+    return e;
+}
+
+enum err
+read_winner(struct store_reader *r, uint64_t topic, struct str name, struct entry *winner)
+{
+    sqlite3_stmt *q = r->sql[READ_WINNER];
+    sql_bind_u64(q, 1, topic);
+    enum err e = read_first(r, q);
+    if (e == ERR_OK)
+        *winner = (struct entry){.mark = {sql_u64(q, 0), sql_u64(q, 1)}, .lamport = sql_u64(q, 2)};
+    sqlite3_reset(q);
+    return e == ERR_NOTFOUND ? read_tombstone(r, name, winner) : e;
+}
+
+static enum err
+add_tombstone(struct store_reader *r, struct page_maker *page, struct str name)
+{
+    struct entry erased;
+    enum err     e = read_tombstone(r, name, &erased);
+    if (e != ERR_OK || erased.mark.seq == 0)
+        return e;
+    erased.topic   = page_text(page, name);
+    erased.headers = page_text(page, STR(ERASED_RETAINED_HEADERS));
+    page_entry(page, &erased);
+    return ERR_OK;
+}
 
 /* Adds the message in the current row of `q`.  If that copy is damaged, the function takes the
  * original from the log, or adds nothing if the log no longer has it intact.  The page then names
@@ -53,6 +93,8 @@ read_names(struct store_reader *r, const struct standing_read *read, struct page
     enum names_next then = NAMES_WANTED;
     buf_reset(next);
     sql_bind_text(q, 1, buf_str(from));
+    if (read->wants_empty)
+        sql_bind_u64(q, 2, read->wants_erased);
     while (e == ERR_OK && then == NAMES_WANTED && sql_next(r->db, q, &e)) {
         struct str name      = sql_bytes(q, 6);
         bool       must_stop = r->work++ >= NAMES_MAX;
@@ -66,7 +108,8 @@ read_names(struct store_reader *r, const struct standing_read *read, struct page
             break;
         }
         if (then == NAMES_WANTED)
-            e = add_message(r, page, q);
+            e = sqlite3_column_type(q, 0) == SQLITE_NULL ? add_tombstone(r, page, name)
+                                                         : add_message(r, page, q);
     }
     sqlite3_reset(q);
     *again = then == NAMES_FROM;

@@ -68,7 +68,10 @@ put_gap(struct scan *s, struct entry *e, bool damaged)
         e->mark.seq = e->gap_to;
     if (have >= e->mark.seq)
         e->mark.seq = have + 1;
-    e->wall = (struct wall){0};
+    if (e->topic.n == 0) {
+        e->wall   = (struct wall){0};
+        e->ruling = RULING_NONE;
+    }
     e->late = false;
     if (damaged)
         page_lost(s->page, e);
@@ -198,18 +201,32 @@ take_text(struct scan *s, sqlite3_stmt *q, struct entry *e, bool *fits)
     return err;
 }
 
+/* A reader that has the topic's winner from another broker will skip it in this log. */
+static enum err
+outrank_by_cursor(struct scan *s, uint64_t topic, struct entry *e)
+{
+    struct entry winner;
+    if (!headers_have_retain(page_settled(s->page, e->headers)))
+        return ERR_OK;
+    enum err err = read_winner(s->r, topic, page_settled(s->page, e->topic), &winner);
+    if (err == ERR_OK && winner.lamport >= e->lamport &&
+        page_seq(&s->read->have, winner.mark.stream) >= winner.mark.seq)
+        e->ruling = RULING_OUTRANKED;
+    return err;
+}
+
 /* `named`: the index says that its topic is wanted. */
 static enum err
 take_row(struct scan *s, sqlite3_stmt *q, bool named)
 {
     uint64_t     flags  = sql_u64(q, 6);
     bool         wanted = true, fits = true;
-    struct entry e           = {.lsn          = sql_u64(q, 0),
-                                .mark         = {sql_u64(q, 1), sql_u64(q, 2)},
-                                .lamport      = sql_u64(q, 3),
-                                .wall         = {sqlite3_column_int64(q, 5)},
-                                .late         = flags & ROW_LATE,
-                                .is_outranked = flags & ROW_OUTRANKED};
+    struct entry e           = {.lsn     = sql_u64(q, 0),
+                                .mark    = {sql_u64(q, 1), sql_u64(q, 2)},
+                                .lamport = sql_u64(q, 3),
+                                .wall    = {sqlite3_column_int64(q, 5)},
+                                .late    = flags & ROW_LATE,
+                                .ruling  = row_ruling(flags)};
     enum err     err         = verify_place(s->r, &e, flags & ROW_GAP);
     bool         is_replaced = flags & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
     if (err == ERR_CORRUPT || (err == ERR_OK && flags & ROW_DIGEST_ONLY && !is_replaced)) {
@@ -236,12 +253,16 @@ take_row(struct scan *s, sqlite3_stmt *q, bool named)
         e.gap_to      = e.mark.seq;
         e.gap_expired = (flags & ROW_FINAL) != 0;
         wanted |= err != ERR_OK;
-        return wanted ? put_gap(s, &e, true) : ERR_OK;
+        bool clears = wanted && e.ruling == RULING_CLEARS && !(flags & ROW_DELETED) &&
+                      wanted_name(s->r, s->page, sql_u64(q, 4), &e.topic) == ERR_OK;
+        return wanted ? put_gap(s, &e, !clears) : ERR_OK;
     }
     if (err == ERR_OK && (wanted || named))
         err = take_text(s, q, &e, &fits);
     if (err == ERR_CORRUPT || !fits)
         return take_damaged(s, e.lsn, claim_of(q));
+    if (err == ERR_OK && wanted && e.lamport <= s->read->cursor_stamp)
+        err = outrank_by_cursor(s, sql_u64(q, 4), &e);
     if (err == ERR_OK && wanted)
         page_entry(s->page, &e);
     return err;

@@ -152,13 +152,13 @@ read_row(struct step *s, sqlite3_stmt *q, struct entry *m)
     m->wall.ms = sqlite3_column_int64(q, WALL);
     if (flags & (ROW_GAP | ROW_REPLACED) || m->wall.ms < w->since.ms || m->wall.ms >= w->until.ms)
         return ERR_NOTFOUND;
-    bool is_long    = sqlite3_column_type(q, BODY) == SQLITE_INTEGER;
-    m->mark         = (struct mark){sql_u64(q, STREAM), sql_u64(q, SEQ)};
-    m->lamport      = sql_u64(q, LAMPORT);
-    m->late         = flags & ROW_LATE;
-    m->is_outranked = flags & ROW_OUTRANKED;
-    m->headers      = sql_bytes(q, HEADERS);
-    m->body         = is_long ? (struct str){0} : sql_bytes(q, BODY);
+    bool is_long = sqlite3_column_type(q, BODY) == SQLITE_INTEGER;
+    m->mark      = (struct mark){sql_u64(q, STREAM), sql_u64(q, SEQ)};
+    m->lamport   = sql_u64(q, LAMPORT);
+    m->late      = flags & ROW_LATE;
+    m->ruling    = row_ruling(flags);
+    m->headers   = sql_bytes(q, HEADERS);
+    m->body      = is_long ? (struct str){0} : sql_bytes(q, BODY);
     s->r->work += (uint32_t)((m->headers.n + m->body.n) / WORK_BYTES);
     if (m->mark.seq <= page_seq(&w->read.have, m->mark.stream) ||
         (w->upto && m->mark.seq > page_seq(w->upto, m->mark.stream)))

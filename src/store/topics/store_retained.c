@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
 #include "store/store_erase_hooks.h"
 #include "store/store_tombstones.h"
@@ -65,15 +66,46 @@ retained_msgs_drop(struct store *s, struct topic *topic, const struct entry *fou
 
 /* Marks the row at `lsn`.  The commit's result tells core, which has the batch in memory. */
 static enum err
-mark_outranked(struct store *s, uint32_t index, uint64_t lsn)
+record_ruling(struct store *s, uint32_t index, uint64_t lsn, enum ruling ruling)
 {
     struct commit_result *result = s->result;
-    if (!result->has_outranked)
-        result->outranked = (struct msg_set){0};
-    result->has_outranked = true;
-    result->outranked.bits[index / 8] |= (uint8_t)(1u << index % 8);
-    sql_bind_u64(s->sql[SQL_OUTRANK], 1, lsn);
-    return sql_run(s->db, s->sql[SQL_OUTRANK]);
+    if (!result->has_rulings)
+        result->rulings = (struct rulings){0};
+    result->has_rulings = true;
+    result->rulings.bits[index / 4] |= (uint8_t)(ruling << index % 4 * 2);
+    sql_bind_u64(s->sql[SQL_RULING], 1, lsn);
+    sql_bind_u64(s->sql[SQL_RULING], 2, (uint64_t)ruling << ROW_RULING_SHIFT);
+    return sql_run(s->db, s->sql[SQL_RULING]);
+}
+
+/* Records RULING_CLEARS or RULING_REPEATS if `e` wins, and the topic's present value bears it out.
+ */
+static enum err
+try_ruling(struct store *s, const struct topic *topic, uint32_t index, const struct entry *e,
+           enum ruling ruling)
+{
+    sqlite3_stmt *q = s->sql[SQL_STANDING_TEXT];
+    struct entry  old;
+    bool          holds = false;
+    enum err      err   = retained_msgs_find(s, topic, &old);
+    if (err != ERR_OK ||
+        !topics_is_newer(&(struct topic){.lamport = old.lamport, .mark = old.mark}, e))
+        return err;
+    sql_bind_u64(q, 1, topic->id);
+    while (sql_next(s->db, q, &err)) {
+        old.wall.ms = sqlite3_column_int64(q, 0);
+        old.headers = sql_bytes(q, 1);
+        holds = ruling == RULING_CLEARS ? old.body.n > 0 && !entry_is_expired(&old, s->arrived)
+                                        : str_eq(sql_bytes(q, 2), e->body);
+    }
+    return err == ERR_OK && holds ? record_ruling(s, index, e->lsn, ruling) : err;
+}
+
+enum err
+retained_msgs_on_expired(struct store *s, const struct topic *topic, uint32_t index,
+                         const struct entry *e)
+{
+    return try_ruling(s, topic, index, e, RULING_CLEARS);
 }
 
 enum err
@@ -85,15 +117,25 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     struct str           origin = b->origin.n > 0 || !st ? b->origin : st->origin;
     if (!headers_have_retain(m->headers))
         return ERR_OK;
-    const struct entry it = {
-        .mark = {b->stream, b->first + i}, .lamport = b->lamport_first + i, .topic = m->topic};
-    struct entry old;
-    bool         is_hidden = false;
-    enum err     e         = retained_msgs_find(s, topic, &old);
+    const struct entry it = {.lsn     = lsn,
+                             .mark    = {b->stream, b->first + i},
+                             .lamport = b->lamport_first + i,
+                             .wall    = b->wall,
+                             .topic   = m->topic,
+                             .headers = m->headers,
+                             .body    = m->body};
+    struct entry       old;
+    bool               is_hidden = false;
+    enum err           e         = retained_msgs_find(s, topic, &old);
     if (e == ERR_OK && old.mark.seq == 0) /* a row is always newer than its topic's tombstone */
         e = tombstones_hide(s, &it, &is_hidden);
     if (is_hidden)
-        return e == ERR_OK && lsn > 0 ? mark_outranked(s, i, lsn) : e;
+        return e == ERR_OK && lsn > 0 ? record_ruling(s, i, lsn, RULING_OUTRANKED) : e;
+    if (e == ERR_OK && lsn > 0 && s->arrived.ms - it.wall.ms >= LIFETIME_MS_MIN &&
+        entry_is_expired(&it, s->arrived))
+        e = retained_msgs_on_expired(s, topic, i, &it);
+    else if (e == ERR_OK && lsn > 0 && old.lamport == it.lamport)
+        e = try_ruling(s, topic, i, &it, RULING_REPEATS);
     if (old.body.n == 0)
         survey_add_row(&s->survey, 2 * m->topic.n + m->headers.n + m->body.n);
     if (topic->has_rule)
@@ -118,7 +160,7 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     if (e != ERR_OK)
         return e;
     if (sqlite3_changes(s->db) == 0) /* after a repair, the winner may lie later in the log */
-        return old.lsn < lsn ? mark_outranked(s, i, lsn) : ERR_OK;
+        return old.lsn < lsn ? record_ruling(s, i, lsn, RULING_OUTRANKED) : ERR_OK;
     s->standing += (m->body.n > 0 ? 1 : 0) - (old.body.n > 0 ? UINT64_C(1) : 0);
     s->supplied_count += lsn == 0 && !is_known && (m->body.n > 0 || old.body.n > 0);
     return ERR_OK;

@@ -28,10 +28,14 @@ enum err retained_msgs_drop(struct store *s, struct topic *topic, const struct e
 /* Makes b->msg[i] the retained message of `topic`, by copying it with its whole body into the
  * table.  It changes nothing and returns OK if the table has a newer message or tombstone for the
  * topic, or if the message lacks the header "retain: 1", as a digest-only message does.  `lsn` is
- * the message's position in the log, or 0 if it is not in the log.  A message of the log that
- * loses is marked as outranked.  Call it while a commit is being written. */
+ * the message's position in the log, or 0 if it is not in the log.  A message of the log gets
+ * its ruling.  Call it while a commit is being written. */
 enum err retained_msgs_put(struct store *s, const struct topic *topic, const struct batch *b,
                            uint32_t i, uint64_t lsn);
+/* Gives its ruling to a retained message that has expired on its way, before it replaces the
+ * topic's row.  `e` has its lsn, mark and stamp, and `index` is its place in the commit's batch. */
+enum err retained_msgs_on_expired(struct store *s, const struct topic *topic, uint32_t index,
+                                  const struct entry *e);
 /* Starts the scan described above, and does its first step, which covers the newest million lsns.
  * Call it after load_state() (store_private.h), outside a transaction.  Returns CORRUPT if damage
  * to the file keeps it from reading the saved lsn.  In all other cases it returns OK, even if the

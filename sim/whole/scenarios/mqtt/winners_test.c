@@ -215,6 +215,27 @@ SCENARIO(a_supplied_clearing_outlasts_a_repeat)
     accepts(a, "topic=t payload=");
 }
 
+/* Broken if the client keeps a cleared value that the other side has repeated to it. */
+SCENARIO(a_session_that_was_on_both_sides_gets_the_clearing_again)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(B, "cache", "filter=t qos=1");
+    world_run_for(15000);
+    expect_http(201, A, RETAIN, "old");
+    world_run_for(50);
+    net_isolate(1u << A);
+    expect_http(201, B, RETAIN, "");
+    for (uint32_t broker = A; broker <= B; broker++) {
+        world_run_for(8000);
+        disconnects(a);
+        reconnects(a, broker, "present=1");
+    }
+    world_run_for(2000);
+    expect_text(payloads(a), "old  old");
+    heal();
+    expect_within(PATIENCE_MS, is_text(payloads(a), "old  old "));
+}
+
 /* Broken if a slow client of a broker that was behind gets an old clearing after the value. */
 SCENARIO(a_clearing_of_the_past_does_not_follow_the_value)
 {
@@ -234,6 +255,143 @@ SCENARIO(a_clearing_of_the_past_does_not_follow_the_value)
     accepts(a, "payload=");
     accepts(a, "payload=new retain=1");
     receives_nothing(a, 3000);
+}
+
+static struct request *
+read_from(uint32_t broker, const char *cursor)
+{
+    return expect_http(200, broker, text_of("GET /topics/t?covered=1&cursor=%s", cursor), "");
+}
+
+/* Broken if a reader takes a loser for the value, because it has had the winner at another broker.
+ * The first round reads from memory, and the second from the disk. */
+SCENARIO(a_cursor_moves_to_the_side_of_the_losers)
+{
+    start_cluster(2);
+    write_on_both_sides("win");
+    const char *cursor = member_of(read_from(A, "earliest"), "cursor");
+    heal();
+    for (int i = 0; i < 2; i++) {
+        struct request *moved = read_from(B, cursor);
+        expect_text(member_of(moved, "messages.0.outranked"), "true");
+        expect_text(member_of(moved, "messages.1.outranked"), "true");
+        expect_text(member_of(moved, "messages.2.body"), "");
+        expect_that(!strstr(body_of(read_from(B, "earliest")), "outranked"));
+        stop_broker(B);
+        start_broker(B);
+    }
+}
+
+/* Returns a subscriber at B, which has "x", while A has two newer values that expire. */
+static struct actor *
+write_winners_that_expire(void)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(B, "cache", "filter=t qos=1");
+    acknowledges(a, false);
+    net_isolate(1u << A);
+    for (int i = 0; i < 2; i++)
+        expect_http(201, A, RETAIN "\nHearsay-Lamport: 100000\nHearsay-Expire: 1s", "win");
+    expect_http(201, B, RETAIN, "x");
+    accepts(a, "payload=x");
+    return a;
+}
+
+static void
+expect_one_clearing_after(uint64_t partition_ms)
+{
+    struct actor *a      = write_winners_that_expire();
+    struct actor *member = watch_at(B, "member", "filter=$share/s/t qos=1");
+    acknowledges(member, false);
+    world_run_for(partition_ms);
+    heal();
+    accepts(a, "topic=t payload=");
+    receives_nothing(a, 1000);
+    receives_nothing(member, 1);
+    for (int i = 0; i < 2; i++) {
+        struct request *r = read_from(B, "earliest");
+        expect_text(member_of(r, "messages.1.retain"), "true");
+        expect_text(member_of(r, "messages.1.body"), "");
+        expect_text(member_of(r, "messages.2.topic"), "");
+        stop_broker(B);
+        start_broker(B);
+    }
+}
+
+/* Broken, like the next two, if a reader keeps a value that an expired message has replaced. */
+SCENARIO(a_winner_that_has_expired_on_its_way_clears)
+{
+    expect_one_clearing_after(1100);
+}
+
+SCENARIO(a_winner_that_was_erased_on_its_way_clears)
+{
+    expect_one_clearing_after(90000);
+}
+
+SCENARIO(an_expired_winner_outlasts_the_log)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "15s");
+    struct actor *a = write_winners_that_expire();
+    world_run_for(120000);
+    struct request *watch = http_begin(B, "GET /retained/t?watch=1", "");
+    world_run_for(100);
+    heal();
+    accepts(a, "topic=t payload=");
+    expect_within(PATIENCE_MS, is_answered(watch));
+}
+
+/* Broken if a device that was away gets an empty message for a command that has expired. */
+SCENARIO(a_message_that_expires_in_the_log_causes_no_clearing)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(B, "cache", "filter=t qos=1");
+    disconnects(a);
+    expect_http(201, A, RETAIN, "old");
+    expect_http(201, A, RETAIN "\nHearsay-Expire: 2s", "new");
+    world_run_for(3000);
+    acknowledges(a, false);
+    reconnects(a, B, "present=1");
+    accepts(a, "payload=old");
+    receives_nothing(a, 3000);
+    expect_text(member_of(read_from(B, "earliest"), "messages.1.topic"), "");
+}
+
+/* Broken if a subscriber ends with a loser that has bypassed a full disk.  The cases are all
+ * combinations of one or two full disks with a higher stamp at A, at B, or at neither. */
+SCENARIO(the_winner_follows_a_loser_that_has_bypassed_the_disk)
+{
+    start_cluster(2);
+    struct actor *cache[]  = {watch_at(A, "a", "filter=t qos=0"),
+                              watch_at(B, "b", "filter=t qos=0")};
+    struct actor *sensor[] = {connects(A, "client=c clean"), connects(B, "client=d clean")};
+    net_delay(A, B, 100);
+    net_delay(B, A, 100);
+    for (uint32_t i = 0; i < 6; i++) {
+        disk_set_full(A, true);
+        disk_set_full(B, i >= 3);
+        for (uint32_t broker = A; broker <= B; broker++) {
+            status_of(http_begin(broker, "POST /topics/other", "finds the disk full"));
+            world_run_for(2000);
+            sends(sensor[broker], "PUBLISH topic=other payload=0");
+            world_run_for(1000);
+        }
+        if (i % 3 <= B)
+            sends(sensor[i % 3], "PUBLISH topic=other payload=0");
+        sends(sensor[A], "PUBLISH topic=t payload=a%u retain", i);
+        sends(sensor[B], "PUBLISH topic=t payload=b%u retain", i);
+        world_run_for(1000);
+        disk_set_full(A, false);
+        disk_set_full(B, false);
+        for (uint32_t broker = A; broker <= B; broker++)
+            expect_within(PATIENCE_MS,
+                          (world_run_for(1000),
+                           status_of(http_begin(broker, "POST /topics/other", "x")) == 201));
+        world_run_for(15000);
+        for (uint32_t broker = A; broker <= B; broker++)
+            expect_text(strrchr(payloads(cache[broker]), ' ') + 1, retained(broker, "t"));
+    }
 }
 
 SCENARIOS_MAIN

@@ -190,6 +190,7 @@ SCENARIO(a_subscriber_ends_with_the_newest_state)
 {
     start_cluster(2);
     struct actor *near = listens(A, "near", "s"), *phone = connects(B, "client=phone");
+    subscribes(near, "filter=s qos=1 retain_handling=2"); /* its session owes it no winners */
     set_full(A, true);
     says(phone, "topic=s payload=offline qos=1 retain=1");
     says(phone, "topic=s payload=online qos=0 retain=1");

@@ -6,6 +6,7 @@
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/deliver/retained.h"
+#include "front/mqtt/owed.h"
 
 /* ---- other brokers ---- */
 
@@ -26,7 +27,8 @@ report_record(struct mqtt_session *s, const struct record *r, const struct sessi
 }
 
 /* The other broker has served the client of a forked session too.  It may have repeated old states
- * without having the newer ones, so the client gets those again. */
+ * without having the newer ones, so the client gets those again.  The debts of that copy pass to
+ * this one, since they may concern messages before its position. */
 static void
 repeat_retained(struct mqtt_session *s, const struct record *r, const struct session_image *theirs)
 {
@@ -34,6 +36,7 @@ repeat_retained(struct mqtt_session *s, const struct record *r, const struct ses
     uint64_t      stamp;
     if (!s->is_forked || mqtt_is_lent(s) || !(s->ownership.in_partition || mqtt_is_restored(s)))
         return;
+    mqtt_owed_on_image(s, theirs->flags);
     (void)!mqtt_record_position(s->server, r, theirs, &settled, &stamp);
     mqtt_retained_repeat(s, &settled);
     vector_fini(&settled);

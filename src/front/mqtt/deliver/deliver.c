@@ -265,16 +265,22 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
                       (s.qos == 0 && mqtt_absence_skips(m->absence, e, s.meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
                       (may_repeat && skips_repeat(m->session, e, &s.meta)) ||
-                      server_was_relayed(mqtt->server, e) ||
                       server_is_superseded(mqtt->server, e) || is_finished(m->session, e) ||
                       mqtt_will_is_false(mqtt, &s.meta);
+    bool was_relayed = server_was_relayed(mqtt->server, e);
+    bool is_withheld =
+        e->ruling == RULING_CLEARS || (was_relayed && s.meta.retain && e->ruling == RULING_NONE);
+    if (is_withheld && mqtt->match.is_matched && !is_skipped && !m->has_trails)
+        mqtt_owed_on_withheld(m->session, e->topic);
+    is_skipped |= was_relayed;
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
     if (is_wanted && is_fresh)
         mqtt_send_new(c, m, &s);
     mqtt->counts.expired += is_wanted && !is_fresh;
     if (has_awaited)
         resend_awaited(c, m, &s, true);
-    return !is_skipped && !may_repeat && !is_past && !s.meta.expires && !e->is_outranked;
+    return !is_skipped && !may_repeat && !is_past && !s.meta.expires &&
+           e->ruling != RULING_OUTRANKED && !(s.meta.retain && e->live != 0);
 }
 
 /* ---- the cache of encoded output ---- */

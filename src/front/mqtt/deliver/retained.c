@@ -3,6 +3,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types/types_expiry.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/mqtt/deliver/deliver.h"
@@ -39,10 +41,8 @@ struct retained_sender {
     /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn, and the
      * supplied ones (core/supplied.h) up to this position. */
     uint64_t past_lsn, last_supplied;
-    /* The client has values already.  A repeat replaces the pass for the supplied messages, so it
-     * has to bring their clearings. */
-    bool is_repeat;
-    bool sends_cleared; /* the client may hold values that have been cleared since */
+    bool     is_repeat;     /* the client has values already */
+    bool     sends_cleared; /* the client may hold values that have been cleared since */
 
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
@@ -239,8 +239,7 @@ next_subscription(struct retained_sender *r)
     struct past_view past = server_past(r->session->server);
     r->past_lsn      = past.phase == PAST_NONE && has_read_past(r->session) ? past.last_lsn : 0;
     r->last_supplied = past.last_supplied;
-    r->sends_cleared = (r->session->owed && r->session->owed->scope == OWED_REPEATING) ||
-                       (subscription && subscription->supplied_sent > 0);
+    r->sends_cleared = r->is_repeat || (subscription && subscription->supplied_sent > 0);
     return subscription;
 }
 
@@ -293,8 +292,15 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         if (!is_due_in_pass(r, subscription, e, position) || is_settled ||
             server_is_deleted(conn_server(c), e))
             continue;
-        if (e->body.n == 0 && !r->sends_cleared && position == SUPPLIED_BEFORE)
+        const struct entry clearing = {.topic = e->topic, .headers = STR(RETAIN_HEADER)};
+        if (r->sends_cleared && entry_is_expired(e, server_wall(conn_server(c))))
+            e = &clearing;
+        if (e->body.n == 0 && !r->sends_cleared) {
+            /* To a new subscriber, silence says the same as the clearing. */
+            if (!m->has_trails && (e->live != 0 || server_was_relayed(conn_server(c), e)))
+                mqtt_owed_on_sent(m->session, e, SENT_FROM_STORE);
             continue;
+        }
         subscription->has_got_retained = true;
         mqtt_send_retained(c, m, e, subscription);
     }
@@ -304,11 +310,13 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
 static void
 request_page(struct conn *c, struct retained_sender *r)
 {
-    bool reads_cleared = r->sends_cleared || (r->is_repeat && r->last_supplied > SUPPLIED_BEFORE);
+    enum standing_scope scope = r->sends_cleared                               ? STANDING_ERASED
+                                : server_has_unstored(conn_server(c), STR("")) ? STANDING_CLEARED
+                                                                               : STANDING_EARLY;
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
-    r->serial       = ++mqtt_server_of(c)->retained_read_count;
-    enum err e      = server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES,
-                                 reads_cleared ? STANDING_CLEARED : STANDING_EARLY, r->serial);
+    r->serial = ++mqtt_server_of(c)->retained_read_count;
+    enum err e =
+        server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, scope, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);

@@ -31,6 +31,12 @@ has_caught_up(const struct conn *c, const struct mqtt_conn *m)
            mono_since(server_now(s->server), s->owed->began) >= FETCH_MS_MAX;
 }
 
+static bool
+awaits_disk(const struct mqtt_session *s, const struct owed_topic *topic)
+{
+    return !topic->is_outranked && server_has_unstored(s->server, topic->name);
+}
+
 void
 mqtt_winners_request(struct conn *c, struct mqtt_conn *m)
 {
@@ -48,16 +54,23 @@ mqtt_winners_request(struct conn *c, struct mqtt_conn *m)
         return;
     /* A client that is ahead may have newer values than this broker. */
     bool is_ahead = mqtt_owed_is_client_ahead(s);
+    if (owed->scope == OWED_ALL_LATER && !server_has_unstored(s->server, STR("")))
+        owed->scope = OWED_ALL;
     if (owed->scope == OWED_ALL && !is_ahead) {
         owed->scope = OWED_REPEATING;
         mqtt_retained_repeat(s, &(struct vector){0});
         return;
     }
     struct list *topics = list_is_empty(&owed->outranked) ? &owed->doubted : &owed->outranked;
-    if (topics == &owed->doubted && is_ahead)
+    if (list_is_empty(topics) || (topics == &owed->doubted && is_ahead))
         return;
     struct owed_topic *topic = LIST_OF(topics->next, struct owed_topic, link);
-    owed->serial             = ++mqtt_server_of(c)->retained_read_count;
+    if (awaits_disk(s, topic)) { /* the timer tries the next topic */
+        list_remove(&topic->link);
+        list_push_back(topics, &topic->link);
+        return;
+    }
+    owed->serial = ++mqtt_server_of(c)->retained_read_count;
     if (server_standing(c, topic->name, topic->name, PAGE_BYTES, STANDING_CLEARED, owed->serial) ==
         ERR_OK)
         owed->sought = topic;
@@ -101,12 +114,15 @@ mqtt_winners_send(struct conn *c, struct mqtt_conn *m)
     const struct entry  clearing = {.topic   = str_copy(&room, topic->name),
                                     .headers = STR(RETAIN_HEADER)};
     const struct entry *winner   = page->count > 0 ? &page->entry[0] : &clearing;
-    if (winner->lsn >= sub_lsn(m->sub)) { /* the log is about to bring it */
+    if (winner->lsn >= sub_lsn(m->sub) ||
+        awaits_disk(s, topic)) { /* the log is about to bring it */
         mqtt_owed_end_read(s);
         return true;
     }
-    bool is_known =
-        winner->mark.stream == topic->sent.stream && winner->mark.seq == topic->sent.seq;
+    bool is_known   = topic->body_hash != 0
+                          ? topic->body_hash == hash64(winner->body)
+                          : topic->sent.seq != 0 && winner->mark.stream == topic->sent.stream &&
+                              winner->mark.seq == topic->sent.seq;
     bool is_damaged = page->count == 0 && page->damage_count > 0;
     /* The broker publishes the true state of a device again (wills/states.h).  Until then, the
      * winner may be an outdated will. */
