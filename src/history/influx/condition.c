@@ -169,7 +169,7 @@ plan_comparison(struct influx_run *r, struct influx_node *n)
         influx_fail(r, "invalid condition: a text needs single quotes, as in topic = 'home/hall'");
     if (r->statement->kind != STATEMENT_SELECT && n->op >= OP_LESS)
         influx_fail(r, "invalid tag comparison operator: SHOW compares tags, with =, !=, =~ or !~");
-    else if (r->statement->kind != STATEMENT_SELECT && n->left->kind == NODE_NAME &&
+    else if (r->statement->kind == STATEMENT_MEASUREMENTS && n->left->kind == NODE_NAME &&
              n->right->kind == NODE_NUMBER)
         influx_fail(r, "SHOW compares tags, and their values need single quotes");
     if (r->statement->kind == STATEMENT_MEASUREMENTS)
@@ -400,13 +400,17 @@ compare(struct influx_run *r, const struct influx_node *n, const struct influx_s
                                              : n->op == OP_GREATER || n->op == OP_AT_LEAST);
 }
 
-/* As in InfluxDB, SHOW reads no values, so a field of the measurement meets each condition. */
+/* As in InfluxDB, SHOW reads no values, so it ignores a comparison with a number or of a field. */
 static bool
-is_about_listed_field(const struct influx_run *r, const struct influx_node *n,
-                      const struct influx_series *s)
+is_ignored_by_list(const struct influx_run *r, const struct influx_node *n,
+                   const struct influx_series *s)
 {
-    return r->statement->kind != STATEMENT_SELECT && s->input == INPUT_WRITTEN &&
-           condition_is_about_text(n) && names_find(&r->fields, s->measurement, n->left->text) &&
+    if (r->statement->kind == STATEMENT_SELECT || n->left->kind != NODE_NAME)
+        return false;
+    if (n->right->kind == NODE_NUMBER)
+        return true;
+    return s->input == INPUT_WRITTEN && condition_is_about_text(n) &&
+           names_find(&r->fields, s->measurement, n->left->text) &&
            sources_find_tag(s, n->left->text).n == 0;
 }
 
@@ -422,7 +426,7 @@ evaluate(struct influx_run *r, const struct influx_node *n, const struct influx_
         return evaluate(r, n->left, scope) || evaluate(r, n->right, scope);
     if (!scope->field) /* only the choice of series is charged, and not each sample */
         r->query->steps -= n->height;
-    return (n->has_fields && !scope->field) || is_about_listed_field(r, n, scope->series) ||
+    return (n->has_fields && !scope->field) || is_ignored_by_list(r, n, scope->series) ||
            compare(r, n, scope);
 }
 

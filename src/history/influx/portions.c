@@ -12,10 +12,12 @@
 #include "history/influx/run.h"
 
 enum {
-    PORTION_BYTES_MIN = 2 << 20,
-    SERIES_BYTES      = 128 << 10, /* each portion decodes at least one block of each series */
-    PORTIONS_A_POOL   = 16,
-    GROWTH_MAX        = 8,
+    PORTION_BYTES_MIN   = 2 << 20,
+    PORTION_BYTES_MAX   = 24 << 20,  /* stays below INFLUX_KEPT_MAX */
+    SERIES_BYTES        = 128 << 10, /* each portion decodes at least one block of each series */
+    PORTIONS_A_POOL     = 16,
+    LOG_PORTIONS_A_POOL = 5,
+    GROWTH_MAX          = 8,
 };
 
 static bool
@@ -43,10 +45,12 @@ find_bytes_max(const struct influx_run *r)
 {
     const struct influx_request *request = &r->query->request;
     int64_t series_count = r->series[INPUT_WRITTEN].count + r->series[INPUT_MQTT].count;
-    int64_t bytes_max    = (int64_t)(request->room->pool->bytes / PORTIONS_A_POOL);
-    return (size_t)(request->rules || !r->filter[INPUT_WRITTEN].p
-                        ? time_min(bytes_max, PORTION_BYTES_MIN + series_count * SERIES_BYTES)
-                        : bytes_max);
+    int64_t pool_bytes   = (int64_t)request->room->pool->bytes;
+    int64_t bytes        = request->rules || !r->filter[INPUT_WRITTEN].p
+                               ? time_min(pool_bytes / PORTIONS_A_POOL,
+                                          PORTION_BYTES_MIN + series_count * SERIES_BYTES)
+                               : pool_bytes / LOG_PORTIONS_A_POOL;
+    return (size_t)time_min(bytes, PORTION_BYTES_MAX);
 }
 
 static size_t

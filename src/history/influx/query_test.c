@@ -160,7 +160,7 @@ refusals(void **state)
         {"CREATE CONTINUOUS QUERY q ON d BEGIN", "continuous queries are not supported"},
         {"CREATE USER me WITH PASSWORD 'x'", "'error':'CREATE USER is not supported"},
         {"SHOW SERIES WHERE x > 1", "invalid tag comparison operator"},
-        {"SHOW TAG KEYS WHERE x = 1", "single quotes"},
+        {"SHOW MEASUREMENTS WHERE x = 1", "single quotes"},
         {"SHOW USERS", "SHOW USERS is not supported"},
         {"SELECT x INTO b FROM a", "INTO is not supported"},
         {"from(bucket: \"b\") |> last()", "Flux is not supported"},

@@ -124,6 +124,7 @@ def test_rarer_forms_get_the_answers_of_influxdb(cluster: Cluster, tmp_path: Pat
         "SHOW MEASUREMENTS WHERE room !~ /shed/",
         "SHOW MEASUREMENTS WHERE room = 'shed' AND floor = '1' OR k != 'x'",
         "SHOW SERIES WHERE s = 'on'",
+        "SHOW TAG VALUES FROM air WITH KEY = room WHERE ok = true AND floor = 1",
         "SELECT * FROM twice",
         "SELECT * FROM twice GROUP BY k",
         "SELECT k FROM twice WHERE k = 'field'",
