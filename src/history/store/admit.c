@@ -15,7 +15,8 @@ enum verdict {
     TOO_MANY_SERIES,
 };
 
-/* Without the readings of a row, nobody can tell whether a point adds to it or replaces one. */
+/* Without the readings of a row, nobody can tell whether a point adds to it or replaces one.  A
+ * row that waits for a repair still counts removed readings, so it says nothing. */
 static bool
 is_bare(struct statistics *st, struct kept_topic *t, int64_t ms)
 {
@@ -24,12 +25,13 @@ is_bare(struct statistics *st, struct kept_topic *t, int64_t ms)
     if (ms >= st->state.closed_until_ms || t->whole_hour_end_ms == scan.times.until)
         return false;
     for (struct kept_series *s = t->messages.next; s; s = s->next)
-        lacking += (int64_t)rows_get(st, HOURS, s, time_index(ms, HOUR_MS)).count;
+        if (!repair_is_due_for(s, scan.times))
+            lacking += (int64_t)rows_get(st, HOURS, s, time_index(ms, HOUR_MS)).count;
     while (lacking > 0 && scan_next(st, t, &scan))
         for (size_t i = 0; i < scan.samples.count; i++)
             for (uint32_t k = 0; k < scan.samples.at[i].count; k++)
                 lacking -= reading_is_number(&scan.samples.at[i].reading[k]);
-    if (lacking <= 0)
+    if (lacking <= 0 && !t->stale)
         t->whole_hour_end_ms = scan.times.until;
     scan_fini(&scan);
     return lacking > 0;

@@ -174,6 +174,22 @@ def test_written_points_are_corrected_too(cluster: Cluster, args: list[str]) -> 
     assert [row[1] for row in influx.rows(broker.http, "SELECT t FROM home..air WHERE room = 'c'")] == [0, 2, 3]
 
 
+@pytest.mark.ci
+def test_a_point_can_be_written_again_right_after_its_removal(cluster: Cluster) -> None:
+    # Broken if /write takes a row that waits for its repair for one whose readings are gone.
+    [broker] = cluster.make(1, args=KEPT)
+    times = [(START + hour * HOUR) * 1000 for hour in range(5)]
+    influx.write(broker.http, (f"air t=99 {ms}000000\n" for ms in times))
+    settle(broker)
+    for ms in times:
+        assert (
+            broker.http("DELETE", f"/series/$influx/telegraf/autogen/air?field=t&since={ms}&until={ms + 1}").status
+            == 200
+        )
+        influx.write(broker.http, [f"air t=20 {ms}000000\n"])
+    assert influx.rows(broker.http, "SELECT t FROM air") == [[ms, 20] for ms in times]
+
+
 def test_the_old_value_holds_until_the_new_sensor_reports(cluster: Cluster) -> None:
     # Broken if a set point from long before the range is not found under its old name.
     [broker] = cluster.make(1, args=KEPT)
