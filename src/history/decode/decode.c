@@ -118,7 +118,8 @@ decode_message(struct decoder *d, const struct entry *e, const struct reading_ru
                       &(struct decoding){d, str_index(e->body, '"') < e->body.n, s.is_point}))
         s.count = (uint32_t)(d->readings.n / sizeof *s.reading);
     s.reading = (struct reading *)(void *)d->readings.p;
-    if (e->headers.n == 0)
+    /* Most points have no header but their time. */
+    if (e->headers.n == 0 || (s.is_point && str_index(e->headers, '\n') + 1 >= e->headers.n))
         return s;
     if (!rule->outlasts_expiry && entry_expires(e).ms < FAR_MS)
         s.expires_ms = time_max(1, entry_expires(e).ms);

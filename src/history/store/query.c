@@ -71,6 +71,21 @@ has_all_written_topics(const struct statistics *st)
            st->fields.count < STATISTICS_SERIES_MAX / 2;
 }
 
+/* If a rename joins a topic with statistics and one without, the log may have a later start for
+ * the figures than the rows have. */
+static bool
+has_mixed_rename(const struct source *s, const struct reading_rules *rules)
+{
+    for (uint32_t i = 0; s->renames && i < s->renames->all->count; i++) {
+        const struct rename *r = &s->renames->all->at[i];
+        if (reading_rules_find(rules, r->from.topic).is_counted !=
+                reading_rules_find(rules, r->to.topic).is_counted &&
+            s->allows(s->allows_ctx, r->from.topic))
+            return true;
+    }
+    return false;
+}
+
 static void
 begin_query(struct statistics_query *q, struct statistics *st)
 {
@@ -82,6 +97,8 @@ begin_query(struct statistics_query *q, struct statistics *st)
                                                    (struct span){state->aged_ms - state->keep_ms, state->kept_from_ms});
     p->has_all_topics = influx_topic_has_prefix(asked->filter) && has_all_written_topics(st) &&
                         span_is_empty(p->dropped);
+    if (asked->need == NEEDS_FIGURES && has_mixed_rename(q->source, st->settings.rules))
+        p->times.from = -FAR_MS;
     CHECK(vector_copy(&p->cursor, &st->cursor) == ERR_OK);
     ids_unite(&p->decoded, &st->seen);
     ids_subtract(&p->decoded, &st->lacking);

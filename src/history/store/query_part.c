@@ -225,7 +225,7 @@ settle_rows(struct query_part *p, struct part_column *c)
                              SUM_EXACT, c->field, span_around(piece[i].last_ms, 1), piece[i], {0}});
         } else if (row->times.until - row->times.from < HOUR_MS ||
                    !add_steps(p, c, row->times, row->values.count)) {
-            planner_note_missing(planner, p->claim, row->times);
+            planner_note_missing(planner, p->claim, span_around(row->times.from, HOUR_MS));
             if (row->times.from >= p->period.from)
                 feed_bare_row(p, c, row);
         }

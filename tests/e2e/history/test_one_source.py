@@ -18,7 +18,7 @@ from support.charts import DAY, HOUR, import_text, iso, midnight, path_of, publi
 from support.clocks import Machine
 from support.cluster import Broker, Cluster, Http, free_ports, wait_for
 
-FIRST_SEED = int(os.environ.get("HISTORY_SEED", "1"))
+FIRST_SEED = int(os.environ.get("HISTORY_SEED", "3"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("HISTORY_SEEDS", "1")))
 WRITTEN = "$influx/telegraf/autogen/"
 TOPICS = [prefix + name for prefix in ("room/", WRITTEN) for name in "abc"]
@@ -193,12 +193,13 @@ def check_export(h: History) -> None:
 
 
 def take_room_away(h: History) -> None:
+    """Leaves no blocks, and only the rows since yesterday."""
     settle(h.broker)
     h.broker.args += ["--statistics-bytes", "16K"]
     h.broker.restart()
     h.run("reload", "--shrink-statistics")
-    left = "SELECT count(*) FROM statistics_blocks"
-    wait_for(lambda: h.broker.http("GET", "/series") and query(path_of(h.broker), left) == [(0,)], 60, "no blocks")
+    left = f"SELECT 1 FROM statistics_blocks UNION SELECT 1 FROM statistics WHERE time_ms < {h.start + 2 * DAY * 1000}"
+    wait_for(lambda: h.broker.http("GET", "/series") and not query(path_of(h.broker), left), 60, "a smaller file")
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -64,6 +64,20 @@ def test_more_readings_than_fit_are_read_in_portions(cluster: Cluster, tmp_path:
     assert broker.cluster()["queries"] == {"running": 0, "waiting": 0, "refused": 1}
 
 
+@pytest.mark.ci
+def test_charts_wait_for_their_memory_or_are_refused(cluster: Cluster, tmp_path: Path) -> None:
+    broker = start_small(cluster, tmp_path, 32, READINGS)
+    head = "time," + ",".join(f"plug/{i}" for i in range(10)) + "\n"
+    import_text(broker, head + "".join(f"{START + i}{',5' * 10}\n" for i in range(6000)))
+    path = f"/series/plug/+?since={START}000&until={START + 6000}000&step="
+    refusal = broker.http("GET", path + "1s")
+    assert refusal.status == 400 and b"needs more memory" in refusal.body
+    with concurrent.futures.ThreadPoolExecutor(6) as clients:
+        for answer in clients.map(lambda _: broker.http("GET", path + "4s"), range(6)):
+            assert answer.status == 200 and answer.body.count(b'"count":4') == 15000
+    assert broker.cluster()["queries"] == {"running": 0, "waiting": 0, "refused": 1}
+
+
 @pytest.mark.both_engines
 def test_a_long_answer_comes_in_chunks_and_may_end_with_an_error(broker: Broker) -> None:
     publish(broker, [("a", 1), ("b", 2)])
