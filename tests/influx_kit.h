@@ -3,7 +3,9 @@
 #ifndef TESTS_INFLUX_KIT_H
 #define TESTS_INFLUX_KIT_H
 
+#include "base/blob.h"
 #include "core/topics/filter.h"
+#include "history/decode/reading.h"
 #include "history/influx/query.h"
 
 #include <stdio.h>
@@ -55,7 +57,9 @@ influx_kit_ask(struct influx_request request, struct buf *answer)
     struct query_room room = {.pool = &pool};
     request.room           = request.room ? request.room : &room;
     request.now.ms         = 6000;
+    request.topic_rules    = reading_rules_new(NULL, 0);
     struct influx_query *q = influx_query_new(&request);
+    blob_drop(request.topic_rules);
     for (const struct range *range;; influx_kit_read(q, range)) {
         while (!influx_query_work(q) || influx_query_has_piece(q))
             if (influx_query_has_piece(q))

@@ -3,6 +3,7 @@
 #include "cli/correction.h"
 #include "cli/print/view.h"
 #include "codec/http_url.h"
+#include "history/series/renames.h"
 
 #include <stdio.h>
 
@@ -14,6 +15,8 @@ static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"at", OPTION_PATH, NULL, "TIME",
      "use the readings of OLD up to this time [the first reading of NEW, or now]"},
+    {"factor", OPTION_PATH, NULL, "NUMBER",
+     "multiply the readings of OLD, as by 1000 from kWh to Wh"},
     {"list", OPTION_FLAG, NULL, "", "list the renames"},
     {"undo", OPTION_FLAG, NULL, "", "undo the rename of OLD"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
@@ -43,6 +46,8 @@ describe_list(const struct view *answer, struct buf *out)
         view_show_member(out, "", &one, "from");
         view_show_member(out, " -> ", &one, "to");
         view_show_member(out, "  before ", &one, "at");
+        if (view_get(&one, "factor"))
+            view_show_member(out, ", multiplied by ", &one, "factor");
         if (view_get(&one, "problem"))
             view_show_member(out, ": ", &one, "problem");
         buf_sayf(out, "\n");
@@ -62,9 +67,12 @@ describe_change(const struct view *answer, struct buf *out)
     }
     view_show_member(out, " now begins with the past of ", answer, "from");
     view_show_member(out, " before ", answer, "at");
+    if (view_get(answer, "factor"))
+        view_show_member(out, ", multiplied by ", answer, "factor");
     view_show_member(out, " (readings: ", answer, "readings");
     buf_sayf(out, ")\n");
-    if (view_count(answer, "later") > 0) {
+    const struct json_value *from = view_get(answer, "from"), *to = view_get(answer, "to");
+    if (view_count(answer, "later") > 0 && from && to && !str_eq(from->raw, to->raw)) {
         view_show_member(out, "Later readings stay with the old name (", answer, "later");
         buf_sayf(out, "). To include them, undo this, and repeat it with --at now.\n");
     } else if (view_count(answer, "readings") == 0) {
@@ -79,9 +87,14 @@ static enum hearsay_status
 send_rename(struct hearsay *h, const struct options *o, const char *at, const char **body,
             size_t *bytes)
 {
-    const char *const param[][2] = {{"from", o->operand[0]}, {"to", o->operand[1]}, {"at", at}};
+    const char *const param[][2] = {{"from", o->operand[0]},
+                                    {"to", o->operand[1]},
+                                    {"at", at},
+                                    {"factor", options_text(o, "factor")}};
     struct buf        form       = {0};
-    for (size_t i = 0; i < sizeof param / sizeof *param && param[i][1]; i++) {
+    for (size_t i = 0; i < sizeof param / sizeof *param; i++) {
+        if (!param[i][1])
+            continue;
         buf_sayf(&form, "%s%s=", i > 0 ? "&" : "", param[i][0]);
         CHECK(http_query_encode(&form, str_of(param[i][1])) == ERR_OK);
     }
@@ -130,14 +143,19 @@ cli_rename(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    const char *given = options_text(&o, "at");
+    const char *given = options_text(&o, "at"), *factor = options_text(&o, "factor");
     if (options_flag(&o, "list") != (o.operand_count == 0) ||
-        options_flag(&o, "undo") != (o.operand_count == 1) || (given && o.operand_count < 2)) {
+        options_flag(&o, "undo") != (o.operand_count == 1) ||
+        ((given || factor) && o.operand_count < 2)) {
         cli_sayf(&o, "give OLD NEW, or --undo OLD, or --list\n");
         return EXIT_USAGE;
     }
     if (given && !correction_read_time(given, at)) {
         cli_sayf(&o, "--at takes " CORRECTION_TIMES "\n");
+        return EXIT_USAGE;
+    }
+    if (factor && !rename_parse_factor(str_of(factor), &(double){0})) {
+        cli_sayf(&o, "--factor takes " RENAME_FACTORS "\n");
         return EXIT_USAGE;
     }
     struct hearsay *h = cli_open(&o, NAME);

@@ -6,6 +6,7 @@
  * A long answer leaves in pieces, and the query pauses while its client is behind. */
 #include "front/http/http_range.h"
 
+#include "base/blob.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "front/access.h"
@@ -312,6 +313,7 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
     struct http_query *q = mem_new(sizeof *q);
     request->now         = server_wall(conn_server(c));
     request->rules       = server_reading_rules(conn_server(c));
+    request->topic_rules = server_keep_reading_rules(conn_server(c));
     request->keeps_texts = server_keeps_texts(conn_server(c));
     request->databases   = list_created_databases(c, &h->text);
     request->room        = &q->ticket.room;
@@ -319,6 +321,7 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
                                                {.start = start_query, .drop = drop_query},
                                                influx_query_new(request),
                                                .is_for_written_series = is_for_written_series(c, request->text)};
+    blob_drop(request->topic_rules);
     query_ticket_enter(&q->ticket, c);
 }
 

@@ -7,9 +7,11 @@
 #include "history/http/http_correction.h"
 
 #include "base/mem.h"
+#include "front/decimal.h"
 #include "front/http/http_form.h"
 #include "front/http/http_removal.h"
 #include "history/server/renames.h"
+#include "front/releases.h"
 #include "front/render.h"
 #include "history/http/routes.h"
 
@@ -51,7 +53,11 @@ render_rename(struct buf *out, const struct rename *r)
     render_name(out, "from", r->from);
     render_name(out, "to", r->to);
     buf_sayf(out, "\"at\":\"%s\",\"time\":\"%s\"", at, made);
-    if (r->state != RENAME_WORKS)
+    if (r->factor > 0) {
+        render(out, STR(",\"factor\":"));
+        decimal_write_exact(out, r->factor);
+    }
+    if (r->state > RENAME_IN_PLACE)
         buf_sayf(out,
                  ",\"problem\":\"it has no effect, because it %s with renames that another broker "
                  "accepted: undo one\"",
@@ -116,7 +122,13 @@ check_rename(struct conn *c, const struct rename *r)
     const char *wrong = server_check_rename(conn_server(c), r);
     if (wrong)
         http_reply_problem(c, conn_state(c), 409, "bad_rename", wrong);
-    return !wrong && http_correction_admit(c);
+    if (wrong || !http_correction_admit(c))
+        return false;
+    const char *older =
+        r->factor > 0 ? server_find_older_member(conn_server(c), RELEASE_0_5_0) : NULL;
+    if (older)
+        http_reply_problem(c, conn_state(c), 409, "older_broker", older);
+    return !older;
 }
 
 static bool
@@ -214,16 +226,17 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
         free_request(r);
 }
 
-enum { FROM, TO, AT };
+enum { FROM, TO, AT, FACTOR };
 static const struct http_param rows[] = {
-    [FROM] = HTTP_PARAM("from", NAME, "the old name: TOPIC or TOPIC#FIELD", .is_required = true),
-    [TO]   = HTTP_PARAM("to", NAME, "the new name", .is_required = true),
-    [AT]   = HTTP_PARAM("at", TEXT,
-                        "the old name counts until this time; by "
-                          "default, the new one's first reading"),
+    [FROM]   = HTTP_PARAM("from", NAME, "the old name: TOPIC or TOPIC#FIELD", .is_required = true),
+    [TO]     = HTTP_PARAM("to", NAME, "the new name", .is_required = true),
+    [AT]     = HTTP_PARAM("at", TEXT,
+                          "the old name counts until this time; by "
+                              "default, the new one's first reading"),
+    [FACTOR] = HTTP_PARAM("factor", TEXT, "multiplies the old readings, as 1000 from kWh to Wh"),
 };
 const struct http_params http_rename_params      = {HTTP_ROWS(rows), .form = FORM_ALWAYS,
-                                                    CORRECTION_STRICT("from, to, at")};
+                                                    CORRECTION_STRICT("from, to, at, factor")};
 const struct http_params http_rename_undo_params = {rows, .count = TO, CORRECTION_STRICT("from")};
 
 /* Copies the name into `room`, which has 2 * NAME_BYTES_MAX, and sets *spaced if its field has a
@@ -269,6 +282,11 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
     if (!r->rename.from.field.p != !r->rename.to.field.p)
         return http_refuse_parameter(c, "give two topics, or two names of the form TOPIC#FIELD; "
                                         "'TOPIC#' means a body that is a plain value");
+    if (a.value[FACTOR].text.p && !rename_parse_factor(a.value[FACTOR].text, &r->rename.factor))
+        return http_refuse_parameter(c, "factor must be " RENAME_FACTORS);
+    if (rename_is_in_place(&r->rename) && !a.value[AT].text.p)
+        return http_refuse_parameter(
+            c, "a series that keeps its name needs the time of the change: give it with at");
     r->rename.until_ms = at.ms;
     r->has_time        = a.value[AT].text.p;
     return continue_rename(c, r);

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
-#include "history/http/series_figures.h"
+#include "history/store/series_figures.h"
 #include "history/http/series_text.h"
 #include "front/render.h"
 #include "history/server/query_budget.h"
@@ -247,7 +247,6 @@ start_chart(struct query_ticket *t, struct conn *c)
         r->figures =
             series_figures_new(&r->query, server_keep_reading_rules(conn_server(c)),
                                server_wall(conn_server(c)), r->writer.with[VALUE_INCREASE]);
-        r->figures->courses.field   = r->field;
         r->figures->courses.counter = buf_str(&r->counter);
         r->writer.courses           = &r->figures->courses;
     }

@@ -272,6 +272,7 @@ static const struct api_field rename_object[] = {
     {"to", "string", ""},
     {"at", "time", "the old name's readings before this time count for the new name"},
     {"time", "time", "when the rename was made"},
+    {"factor?", "number", "multiplies the old name's readings"},
     {"problem?", "string", "why it has no effect"},
     {"readings?", "integer", "for a new rename: the numbers that the new name has gained"},
     {"later?", "integer", "for a new rename: those that stay with the old name"},

@@ -224,6 +224,8 @@ cells_result(const struct influx_call *call, const struct influx_cell *cell)
         id == FUNCTION_MIN || id == FUNCTION_FIRST ? cell->low : cell->high;
     if (id == FUNCTION_COUNT)
         result.value = VALUE_INTEGER((int64_t)cell->count);
+    else if (call->uses_courses)
+        result.value = meters_result(call, cell);
     else if (id == FUNCTION_SPREAD)
         result.value = value_combine(OP_SUBTRACT, cell->high.value, cell->low.value);
     else if (id == FUNCTION_SUM || (id == FUNCTION_MEAN && value_is_null(cell->sum)))

@@ -11,6 +11,7 @@
 
 #include "core/topics/filter.h"
 #include "history/server/series_source.h"
+#include "history/store/series_figures.h"
 
 enum { STEPS_A_READ = 100000 }; /* nested subqueries multiply their reads */
 
@@ -29,6 +30,8 @@ fetch_visit(struct influx_run *r, const struct entry *e)
     /* With a literal filter, the store does not call wants_topic(). */
     if (str_eq(e->topic, r->filter[r->input]) && !sources_want_topic(r, e->topic))
         return true;
+    if (r->figures)
+        return series_figures_visit(r->figures, e);
     return source_add(r->source, e) && !has_probed_enough(r);
 }
 
@@ -53,6 +56,20 @@ find_read_ns(const struct influx_run *r)
 {
     const struct span ns = fetch_times_ns(r, time_min(r->reach, r->read_reach_max));
     return r->parent ? span_common(ns, find_read_ns(r->query->top)) : ns;
+}
+
+struct span
+fetch_read_times(const struct influx_run *r)
+{
+    const struct span ns = find_read_ns(r);
+    return (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+}
+
+struct grid
+fetch_grid(const struct influx_run *r)
+{
+    return r->grid.step_ms > 0 ? r->grid
+                               : (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
 }
 
 static bool
@@ -119,8 +136,7 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
         return false;
     struct series_query q = {r->filter[input], .range = SPAN_ALL, .rules = r->query->request.rules,
                              .need = NEEDS_NAMES};
-    q.grid =
-        r->grid.step_ms > 0 ? r->grid : (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
+    q.grid                = fetch_grid(r);
     q.probe = !probes_log ? PROBE_NONE : stage == STAGE_NEWEST ? PROBE_NEWEST : PROBE_LOG;
     fold_connect(r);
     if (stage > STAGE_PLAN)
@@ -255,7 +271,7 @@ continue_reading(struct influx_run *r)
         return false;
     }
     if (!portions_read_again(r))
-        r->stage = STAGE_WRITE;
+        r->stage = STAGE_METERS;
     return false;
 }
 
@@ -295,6 +311,8 @@ fetch_advance(struct influx_run *r)
         break;
     case STAGE_READ:
         return continue_reading(r);
+    case STAGE_METERS:
+        return meters_plan_read(r) && influx_charge(r, STEPS_A_READ);
     case STAGE_WRITE:
         break;
     }

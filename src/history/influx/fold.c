@@ -92,6 +92,15 @@ find_series(struct influx_run *r, struct str topic)
     return r->recent;
 }
 
+struct influx_series *
+fold_use_series(struct influx_run *r, struct str topic)
+{
+    struct influx_series *s = find_series(r, topic);
+    for (uint32_t i = 0; s && i < s->group_count; i++)
+        use_group(r, s->group[i]);
+    return s;
+}
+
 static void
 clear_reach(struct influx_run *r, struct influx_group *g, uint32_t reach)
 {
@@ -273,7 +282,7 @@ add_sum(struct influx_run *r, struct influx_series *s, struct influx_group *g,
     int64_t ns = influx_ns_of(sum->times.from);
     for (uint32_t i = 0; r->has_aggregates && i < r->call_count; i++) {
         const struct influx_call *call = &r->call[i];
-        if (call->reach != r->reach || call->field != sum->field)
+        if (call->reach != r->reach || call->field != sum->field || call->uses_courses)
             continue;
         struct influx_cell *cell = cells_find(r, &use_group(r, g)->cells[i], ns);
         g->cells[i].has_value |= counts;

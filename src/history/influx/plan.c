@@ -23,6 +23,8 @@ static const struct influx_function functions[] = {
     {"distinct", FUNCTION_DISTINCT, TAKES_TEXTS | GIVES_SEVERAL, NULL},
     {"top", FUNCTION_TOP, NEEDS_NUMBER | GIVES_SEVERAL | IS_SELECTOR, NULL},
     {"bottom", FUNCTION_BOTTOM, NEEDS_NUMBER | GIVES_SEVERAL | IS_SELECTOR, NULL},
+    {"increase", FUNCTION_INCREASE, GIVES_FLOAT, NULL},
+    {"average", FUNCTION_AVERAGE, GIVES_FLOAT, NULL},
     {"difference", FUNCTION_DIFFERENCE, 0, NULL},
     {"non_negative_difference", FUNCTION_DIFFERENCE, IS_NON_NEGATIVE, NULL},
     {"derivative", FUNCTION_DERIVATIVE, TAKES_UNIT | GIVES_FLOAT, NULL},
@@ -234,7 +236,7 @@ check_arguments(struct influx_run *r, const struct influx_node *call)
     const struct influx_function *f            = call->function;
     const struct influx_node     *last         = call->left ? call->left->next : NULL;
     bool                          needs_second = f->traits & NEEDS_NUMBER,
-         takes_second                          = f->traits & (NEEDS_NUMBER | TAKES_UNIT);
+         takes_second = (f->traits & (NEEDS_NUMBER | TAKES_UNIT)) || f->id == FUNCTION_INCREASE;
     while (is_top(call) && last && last->kind == NODE_NAME)
         last = last->next;
     if (!call->left || (last ? last->next || !takes_second : needs_second))
@@ -242,7 +244,7 @@ check_arguments(struct influx_run *r, const struct influx_node *call)
                            needs_second   ? "2"
                            : takes_second ? "1 or 2"
                                           : "1");
-    if (!last)
+    if (!last || f->id == FUNCTION_INCREASE)
         return true;
     bool is_whole = last->kind == NODE_NUMBER && last->number == (double)last->integer;
     if (f->id == FUNCTION_MOVING_AVERAGE && (!is_whole || last->integer < 2))
@@ -291,7 +293,10 @@ plan_innermost_call(struct influx_run *r, struct influx_call *call, const struct
     if (r->field_type[call->field] == TYPE_TEXT && !(f->traits & TAKES_TEXTS))
         return influx_fail(r, "%s() needs numbers, but the field \"%.*s\" has texts", f->name,
                            STR_ARG(influx_shorten(n->left->text)));
-    call->aggregate = influx_is_aggregate(n) ? n : NULL;
+    call->aggregate    = influx_is_aggregate(n) ? n : NULL;
+    call->uses_courses = f->id == FUNCTION_INCREASE || f->id == FUNCTION_AVERAGE;
+    if (call->uses_courses)
+        return meters_check_call(r, n);
     call->uses_rows = f->id >= FUNCTION_MEDIAN;
     call->types     = 1u << TYPE_FLOAT | 1u << TYPE_INTEGER | 1u << TYPE_BOOLEAN;
     if ((f->traits & TAKES_TEXTS) &&

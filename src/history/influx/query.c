@@ -5,6 +5,7 @@
 #include "history/influx/pattern.h"
 #include "history/influx/run.h"
 #include "front/render.h"
+#include "history/store/series_figures.h"
 
 #include <stdio.h>
 
@@ -122,6 +123,7 @@ free_run(struct influx_run *r)
     for (uint32_t i = 0; i < r->child_count; i++)
         free_run(r->child[i]);
     source_free(r->source);
+    series_figures_free(r->figures);
     fold_clear(r);
     for (size_t i = 0; i < sizeof tables / sizeof(struct influx_names *); i++)
         names_clear(r, tables[i]);
@@ -211,6 +213,8 @@ continue_statement(struct influx_query *q)
     bool is_done = q->top->statement->kind == STATEMENT_CREATE;
     if (q->run->source && !source_finish(q->run->source))
         return false;
+    if (q->run->figures && !meters_work(q->run))
+        return false;
     while (!is_done && q->run->stage != STAGE_WRITE && !influx_has_failed(q->run))
         if (fetch_advance(q->run))
             return true;
@@ -244,6 +248,7 @@ influx_query_new(const struct influx_request *request)
     q->steps                  = INFLUX_STEPS_MAX;
     if (request->rules)
         blob_keep(request->rules);
+    blob_keep(request->topic_rules);
     return q;
 }
 
@@ -256,6 +261,7 @@ influx_query_free(struct influx_query *q)
         influx_script_fini(q->script);
     mem_free(q->script);
     blob_drop(q->request.rules);
+    blob_drop(q->request.topic_rules);
     buf_fini(&q->out);
     mem_free(q);
 }
@@ -317,7 +323,8 @@ influx_query_visit(struct influx_query *q, const struct entry *e)
 bool
 influx_query_wants_topic(struct influx_query *q, struct str topic)
 {
-    return sources_want_topic(q->run, topic);
+    return sources_want_topic(q->run, topic) &&
+           (!q->run->figures || series_figures_wants_topic(q->run->figures, topic));
 }
 
 struct buf *

@@ -28,6 +28,7 @@ struct influx_request {
     struct reading_rules *rules;       /* NULL: the broker has no statistics */
     bool                  keeps_texts; /* of MQTT topics, by the option `readings` */
     struct str            databases;   /* further ones to list, each followed by a zero byte */
+    struct reading_rules *topic_rules; /* the same as `rules`, but never NULL */
     struct query_room    *room;        /* has to outlive the query */
 };
 

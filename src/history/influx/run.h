@@ -13,6 +13,7 @@
  *     cells.c       sums up a group's readings for one call and interval, in any order
  *     kept_rows.c   keeps single readings, for a plain SELECT and for ranks.c, which has median()
  *     portions.c    divides a range whose single readings would take too much memory
+ *     meters.c      fills the cells of increase() and average(), with reads of their own
  *     stream.c      computes the results of a call for one group
  *     table.c       joins the streams; show.c makes lists instead; answer.c writes the JSON
  *
@@ -74,6 +75,8 @@ enum influx_function_id {
     FUNCTION_COUNT,
     FUNCTION_LAST,
     FUNCTION_SPREAD,
+    FUNCTION_INCREASE,
+    FUNCTION_AVERAGE,
     FUNCTION_FIRST, /* this and the next aggregates need single readings */
     FUNCTION_INTEGRAL,
     FUNCTION_MEDIAN, /* this and the next ones need all readings of an interval at once */
@@ -133,8 +136,9 @@ struct influx_call {
     const struct influx_node *aggregate; /* the innermost call if it aggregates, or else NULL */
     uint32_t                  field;
     uint32_t                  reach; /* the number of intervals that it needs before the range */
-    bool                      uses_rows; /* instead of cells */
-    unsigned                  types;     /* a bit for each type of value that it takes */
+    bool                      uses_rows;    /* instead of cells */
+    bool                      uses_courses; /* only meters.c fills its cells */
+    unsigned                  types;        /* a bit for each type of value that it takes */
 };
 
 static inline bool
@@ -256,6 +260,7 @@ enum influx_stage {
     STAGE_NEWEST,        /* looks for last() among the newest messages */
     STAGE_PROBE,         /* finds out which part of the range the statement needs */
     STAGE_READ,          /* once for each input and reach */
+    STAGE_METERS,        /* the reads of increase() and average() */
     STAGE_WRITE,
 };
 
@@ -338,6 +343,10 @@ struct influx_run {
     uint32_t           read_count, reach;
     enum influx_input  input;
 
+    /* meters.c */
+    struct series_figures *figures;       /* of the current call and input, or NULL */
+    uint32_t               figures_index; /* counts through the inputs of all calls */
+
     /* fold.c */
     struct influx_names   groups;      /* by measurement and the values of their tags */
     struct influx_names   word_fields; /* by MQTT topic; only for a plain SELECT */
@@ -371,6 +380,8 @@ enum influx_warning {
     WARNING_DURATION,
     WARNING_CAST,
     WARNING_DATABASE,
+    WARNING_COUNTER,
+    WARNING_HELD,
     WARNING_COUNT,
 };
 
@@ -548,9 +559,25 @@ bool portions_skip_topic(const struct influx_run *r, struct str topic);
 bool portions_read_again(struct influx_run *r);
 bool portions_read_more_groups(struct influx_run *r);
 bool portions_read_more_times(struct influx_run *r);
+/* These two return the milliseconds of the current reach, and the steps that a read divides them
+ * into. */
+struct span fetch_read_times(const struct influx_run *r);
+struct grid fetch_grid(const struct influx_run *r);
+
+/* ---- meters.c ---- */
+
+/* Returns false if the statement has failed. */
+bool meters_check_call(struct influx_run *r, const struct influx_node *call);
+/* Returns true if r->read is due, and otherwise moves on to STAGE_WRITE. */
+bool meters_plan_read(struct influx_run *r);
+/* Call it after each such read, until it returns true. */
+bool                meters_work(struct influx_run *r);
+struct influx_value meters_result(const struct influx_call *call, const struct influx_cell *cell);
 
 /* ---- fold.c ---- */
 
+/* Returns NULL, or the series of a topic of the current input.  Its groups then have cells. */
+struct influx_series *fold_use_series(struct influx_run *r, struct str topic);
 /* Prepares r->fold for a read. */
 void fold_connect(struct influx_run *r);
 /* Adds a sample of a series that the condition allows.  It has a value for each field. */

@@ -55,24 +55,30 @@ courses_find(const struct courses *set, struct str topic, uint32_t field)
                     &(struct course){topic, .field = field});
 }
 
+enum counter_kind
+courses_find_counter(const struct courses *set, struct str topic, uint32_t field)
+{
+    const struct str  name = set->field ? set->field[field] : STR("");
+    enum counter_kind kind = counter_find_kind(set->counter, name);
+    return kind != COUNTER_UNDECLARED
+               ? kind
+               : counter_find_kind(reading_rules_find(set->rules, topic).counter, name);
+}
+
 struct course *
 courses_open(struct courses *set, struct str topic, uint32_t field)
 {
     struct course *c = courses_find(set, topic, field);
     if (c)
         return c;
-    c             = mem_new(sizeof *c + topic.n);
-    uint8_t *text = (uint8_t *)(c + 1);
-    c->topic      = str_copy(&text, topic);
-    c->field      = field;
-    c->oldest_ms  = FAR_MS;
-    c->shown_ms   = -FAR_MS;
-
-    const struct reading_rule rule = reading_rules_find(set->rules, topic);
-    c->stale_after_ms              = rule.stale_after_ms;
-    if (set->field &&
-        (c->counter = counter_find_kind(set->counter, set->field[field])) == COUNTER_UNDECLARED)
-        c->counter = counter_find_kind(rule.counter, set->field[field]);
+    c                 = mem_new(sizeof *c + topic.n);
+    uint8_t *text     = (uint8_t *)(c + 1);
+    c->topic          = str_copy(&text, topic);
+    c->field          = field;
+    c->oldest_ms      = FAR_MS;
+    c->shown_ms       = -FAR_MS;
+    c->stale_after_ms = reading_rules_find(set->rules, topic).stale_after_ms;
+    c->counter        = courses_find_counter(set, topic, field);
     map_add(&set->all, hash64(topic) + field, c);
     set->item_count += COURSE_ITEMS;
     return c;
@@ -234,6 +240,11 @@ add_hold(struct courses *set, struct course *c, struct hold h)
         c->hold_cap += c->hold_cap / 2 + 8;
         c->hold = mem_resize(c->hold, c->hold_cap * sizeof *c->hold);
     }
+    if (set->factor > 0) {
+        h.last = meter_scale(h.last, set->factor);
+        h.area *= set->factor;
+        h.longest_value *= set->factor;
+    }
     h.at.serial              = next_serial(set);
     c->hold[c->hold_count++] = h;
     c->oldest_ms             = time_min(c->oldest_ms, h.at.last_ms);
@@ -245,11 +256,28 @@ add_hold(struct courses *set, struct course *c, struct hold h)
 }
 
 static void
+scale_run(struct meter_run *run, double factor)
+{
+    double *amount[] = {&run->first,
+                        &run->last,
+                        &run->rise,
+                        &run->pace,
+                        &run->noise,
+                        &run->debt,
+                        &run->edges.first_rise,
+                        &run->edges.last_rise};
+    for (size_t i = 0; i < sizeof amount / sizeof *amount; i++)
+        *amount[i] = meter_scale(*amount[i], factor);
+}
+
+static void
 add_run(struct courses *set, struct course *c, struct meter_run run)
 {
     uint32_t count = c->runs.count;
     run.at.serial  = next_serial(set);
     run.device     = set->device;
+    if (set->factor > 0)
+        scale_run(&run, set->factor);
     if (set->wants_increase && (c->counter == COUNTER_NET ? fabs(run.first) > 0 : run.first >= 0))
         meter_append(&c->runs, &run);
     set->item_count += c->runs.count - count;

@@ -74,6 +74,7 @@ struct courses {
     struct map all;
     bool       is_backward; /* the next readings come newest first */
     uint16_t   device;      /* of the next readings: see struct rename_effect */
+    double     factor;      /* multiplies them, unless it is 0 */
     int64_t    serial;
     size_t     item_count;
 };
@@ -101,6 +102,8 @@ courses_bytes(const struct courses *set)
 /* The first returns NULL if there is no such course, and the second adds it. */
 struct course *courses_find(const struct courses *set, struct str topic, uint32_t field);
 struct course *courses_open(struct courses *set, struct str topic, uint32_t field);
+/* Returns the kind that the request or the rules declare. */
+enum counter_kind courses_find_counter(const struct courses *set, struct str topic, uint32_t field);
 /* Frees all courses. */
 void courses_clear(struct courses *set);
 

@@ -1,5 +1,8 @@
 #include "history/series/feed.h"
 
+#include "base/mem.h"
+#include "history/series/meter.h"
+
 static uint32_t
 find_field(const struct series_query *q, struct str path)
 {
@@ -33,6 +36,33 @@ feed_counts_messages(const struct feed *f)
            (!f->renames || renames_follow(f->renames, &f->leg, &(struct str){0}, NULL, NULL));
 }
 
+struct rename_effect
+feed_find_effect(const struct feed *f, struct str path)
+{
+    struct str shown = path = path.n > 0 ? path : STR("");
+    return f->renames && renames_follow(f->renames, &f->leg, &shown, has_field, f->query)
+               ? renames_find_effect(f->renames, &f->leg, path, shown)
+               : (struct rename_effect){1, 0};
+}
+
+static void
+feed_renamed_sample(const struct feed *f, const struct sample *s, const struct reading **readings)
+{
+    struct reading *scaled = NULL;
+    for (uint32_t i = 0; i < f->query->field_count; i++) {
+        const struct reading *r = readings[i];
+        double factor = r && reading_is_number(r) ? feed_find_effect(f, r->field).factor : 1;
+        if (factor == 1)
+            continue;
+        scaled      = scaled ? scaled : mem_new(f->query->field_count * sizeof *scaled);
+        scaled[i]   = (struct reading){r->field, .number = meter_scale(reading_number(r), factor),
+                                       .kind = READING_NUMBER};
+        readings[i] = &scaled[i];
+    }
+    f->fold->on_sample(f->fold->ctx, f, s, readings);
+    mem_free(scaled);
+}
+
 /* Points with the same time may have different fields, and become one sample, as in InfluxDB.  Of
  * two fields with one name, the first counts. */
 void
@@ -47,7 +77,7 @@ feed_samples(const struct feed *f, const struct sample *samples, size_t count)
             continue;
         if (counts_messages && !s->is_point) {
             static const struct series_sum one = {.field = SERIES_MESSAGES, .values.count = 1};
-            feed_sum(f, &one);
+            feed_sum(f, STR(""), &one);
         }
         if (!has_readings)
             memset((void *)readings, 0, f->query->field_count * sizeof(struct reading *));
@@ -61,15 +91,28 @@ feed_samples(const struct feed *f, const struct sample *samples, size_t count)
         before = s;
         if (s + 1 < end && s[1].is_point && s[1].ms == s->ms && s[1].ns == s->ns)
             continue;
-        if (has_readings || f->query->probe == PROBE_NEWEST)
+        if (has_readings && f->renames)
+            feed_renamed_sample(f, s, readings);
+        else if (has_readings || f->query->probe == PROBE_NEWEST)
             f->fold->on_sample(f->fold->ctx, f, s, readings);
         has_readings = false;
     }
 }
 
 void
-feed_sum(const struct feed *f, const struct series_sum *sum)
+feed_sum(const struct feed *f, struct str path, const struct series_sum *sum)
 {
+    struct series_sum scaled;
+    double            factor =
+        f->renames && sum->field != SERIES_MESSAGES ? feed_find_effect(f, path).factor : 1;
+    if (factor != 1) {
+        scaled          = *sum;
+        double *value[] = {&scaled.values.min,  &scaled.values.max,  &scaled.values.sum,
+                           &scaled.values.last, &scaled.shape.first, &scaled.shape.average};
+        for (size_t i = 0; i < sizeof value / sizeof *value; i++)
+            *value[i] = meter_scale(*value[i], factor);
+        sum = &scaled;
+    }
     if (!f->fold->is_stopped)
         f->fold->on_sum(f->fold->ctx, f, sum);
 }
@@ -77,7 +120,12 @@ feed_sum(const struct feed *f, const struct series_sum *sum)
 void
 feed_name(const struct feed *f, struct str path, unsigned kinds)
 {
-    path = path.n > 0 ? path : STR("");
-    if (!f->renames || renames_follow(f->renames, &f->leg, &path, NULL, NULL))
-        f->fold->on_name(f->fold->ctx, f->leg.to, path, kinds);
+    const unsigned whole = KIND_INTEGER | KIND_LONG | KIND_BOOLEAN;
+    struct str     shown = path = path.n > 0 ? path : STR("");
+    if (f->renames && !renames_follow(f->renames, &f->leg, &shown, NULL, NULL))
+        return;
+    if (f->renames && (kinds & whole) &&
+        renames_find_effect(f->renames, &f->leg, path, shown).factor != 1)
+        kinds = (kinds & ~whole) | KIND_NUMBER;
+    f->fold->on_name(f->fold->ctx, f->leg.to, shown, kinds);
 }

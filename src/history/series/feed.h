@@ -1,7 +1,8 @@
 /* feed.h - brings the readings of one stored topic to a fold, under the names of the query.
  *
  * A topic has one feed, or one for each of its legs if it is renamed (renames.h).  Rows, blocks and
- * the log all reach the fold through feeds, so the rules for names and times exist only here. */
+ * the log all reach the fold through feeds, so the rules for names, times and factors exist only
+ * here. */
 #ifndef HISTORY_SERIES_FEED_H
 #define HISTORY_SERIES_FEED_H
 
@@ -46,10 +47,12 @@ feed_has_time(const struct feed *f, int64_t ms, uint32_t ns)
 /* Returns the index in the query of the field with this stored path, or SERIES_NO_FIELD. */
 uint32_t feed_find_field(const struct feed *f, struct str path);
 bool     feed_counts_messages(const struct feed *f);
+/* The field has to be one that feed_find_field() finds. */
+struct rename_effect feed_find_effect(const struct feed *f, struct str path);
 
 /* The samples must be sorted, with their hidden readings marked. */
 void feed_samples(const struct feed *f, const struct sample *samples, size_t count);
-void feed_sum(const struct feed *f, const struct series_sum *sum);
+void feed_sum(const struct feed *f, struct str path, const struct series_sum *sum);
 void feed_name(const struct feed *f, struct str path, unsigned kinds);
 
 #endif

@@ -87,6 +87,13 @@ meter_run_of(int64_t ms, double value)
 /* Adds without the error of binary fractions, by which 1500.2 - 1500.1 is 0.10000000000013642. */
 double meter_add(double a, double b);
 
+/* Multiplies in the same way. */
+static inline double
+meter_scale(double value, double factor)
+{
+    return meter_add(value * factor, 0);
+}
+
 void meter_append(struct meter_runs *list, const struct meter_run *run);
 
 /* The next two functions need a list in the order of time, without negative readings. */

@@ -46,6 +46,19 @@ compare_names(struct series_name a, struct series_name b)
     return a.field.p && b.field.p ? str_compare(a.field, b.field) : !b.field.p - !a.field.p;
 }
 
+bool
+rename_parse_factor(struct str text, double *factor)
+{
+    bool is_word = text.n > 0 && text.p[0] > '9';
+    return !is_word && body_field_parse(text, factor) && *factor >= 1e-9 && *factor <= 1e9;
+}
+
+bool
+rename_is_in_place(const struct rename *r)
+{
+    return r->factor > 0 && compare_names(r->from, r->to) == 0;
+}
+
 /* Returns the index of the first rename whose `from` is not before the name. */
 static uint32_t
 find_place(const struct renames *all, struct series_name name)
@@ -89,6 +102,8 @@ static enum rename_state
 judge_rename(const struct renames *all, const struct rename *first)
 {
     struct series_name reached[RENAME_CHAIN_MAX + 2] = {first->to};
+    if (rename_is_in_place(first))
+        return RENAME_IN_PLACE;
     for (uint32_t i = 0, count = 1; i < count; i++) {
         const struct series_name name = reached[i];
         const struct rename *next[] = {renames_find(all, (struct series_name){.topic = name.topic}),
@@ -200,7 +215,8 @@ renames_find_parts(const struct renames *all, struct series_part *part, uint32_t
 static bool
 is_in_force(const struct rename_view *view, const struct rename *r, int64_t ms)
 {
-    return r && r->state == RENAME_WORKS && ms < r->until_ms && !view->is_hidden[r - view->all->at];
+    return r && r->state <= RENAME_IN_PLACE && ms < r->until_ms &&
+           !view->is_hidden[r - view->all->at];
 }
 
 /* Searches the topics to which leg->from is renamed at the leg's beginning, and leg->from itself.
@@ -243,6 +259,38 @@ renames_next_leg(const struct rename_view *view, struct leg *leg, int64_t until_
     return false;
 }
 
+/* Returns the rename that leads on from the name at this time, or NULL.  Adds its effect, and that
+ * of renames in place.  `is_last` asks only for the latter. */
+static const struct rename *
+pass_name(const struct rename_view *view, struct series_name name, int64_t ms, bool is_last,
+          struct rename_effect *effect)
+{
+    const struct rename *onward = NULL;
+    for (int i = name.field.p ? 0 : 1; i < 2; i++, name.field = (struct str){0}) {
+        const struct rename *r = renames_find(view->all, name);
+        if (!is_in_force(view, r, ms) || (r->state == RENAME_WORKS && (onward || is_last)))
+            continue;
+        onward = r->state == RENAME_WORKS ? r : onward;
+        effect->factor *= r->factor > 0 ? r->factor : 1;
+        effect->device = (uint16_t)(effect->device * (RENAMES_MAX + 7) + (r - view->all->at) + 1);
+    }
+    return onward;
+}
+
+struct rename_effect
+renames_find_effect(const struct rename_view *view, const struct leg *leg, struct str stored,
+                    struct str shown)
+{
+    struct rename_effect effect = {1, 0};
+    for (struct series_name name = {leg->from, stored};;) {
+        bool                 is_last = str_eq(name.topic, leg->to) && str_eq(name.field, shown);
+        const struct rename *r       = pass_name(view, name, leg->times.from, is_last, &effect);
+        if (!r)
+            return effect;
+        name = apply_rename(r, name);
+    }
+}
+
 bool
 renames_follow(const struct rename_view *view, const struct leg *leg, struct str *field,
                bool (*wants_field)(const void *ctx, struct str field), const void *ctx)
@@ -255,10 +303,9 @@ renames_follow(const struct rename_view *view, const struct leg *leg, struct str
             is_here = is_own;
             *field  = name.field;
         }
-        const struct rename *r = renames_find(view->all, name);
-        if (!is_in_force(view, r, leg->times.from))
-            r = renames_find(view->all, (struct series_name){.topic = name.topic});
-        if (!is_in_force(view, r, leg->times.from))
+        const struct rename *r =
+            pass_name(view, name, leg->times.from, false, &(struct rename_effect){0});
+        if (!r)
             return is_here;
         name = apply_rename(r, name);
     }

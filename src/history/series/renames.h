@@ -6,7 +6,11 @@
  *
  * A reading appears once in an answer: under the last name of its chain that the request asks for.
  * After a rename of home/old to home/new, a sum over home/# counts nothing twice, and a request for
- * home/old alone gets what it always got. */
+ * home/old alone gets what it always got.
+ *
+ * A rename may multiply the old readings by a *factor*, for a change of unit.  It is also a
+ * boundary between two *devices*, across which no meter counts.  A rename *in place* keeps the
+ * name, and has only these two effects. */
 #ifndef SERIES_RENAMES_H
 #define SERIES_RENAMES_H
 
@@ -26,7 +30,13 @@ struct rename {
     int64_t            until_ms;
     struct wall        made;
     /* Separated brokers may accept a circle, or too many renames.  Such renames do nothing. */
-    enum rename_state { RENAME_WORKS, RENAME_IN_CIRCLE, RENAME_BEYOND_LIMIT } state;
+    enum rename_state {
+        RENAME_WORKS,
+        RENAME_IN_PLACE,
+        RENAME_IN_CIRCLE,
+        RENAME_BEYOND_LIMIT
+    } state;
+    double factor; /* 0: none was given.  A rename in place needs one. */
 };
 
 /* An immutable blob.  In all functions below, NULL stands for no renames. */
@@ -38,6 +48,10 @@ struct renames {
 /* Returns NULL, or what is wrong with the text.  The name points into it. */
 const char *series_name_parse(struct str text, struct series_name *name);
 void        series_name_write(struct series_name name, struct buf *out);
+
+#define RENAME_FACTORS "a number from 1e-9 to 1e9, such as 1000 from kWh to Wh"
+bool rename_parse_factor(struct str text, double *factor);
+bool rename_is_in_place(const struct rename *r);
 
 /* Copies renames that differ in `from`, and sets their states.  The list gets sorted. */
 struct renames      *renames_new(struct rename *list, uint32_t count);
@@ -81,5 +95,13 @@ bool renames_next_leg(const struct rename_view *view, struct leg *leg, int64_t u
  * this leg.  Without `wants_field`, the request wants all fields. */
 bool renames_follow(const struct rename_view *view, const struct leg *leg, struct str *field,
                     bool (*wants_field)(const void *ctx, struct str field), const void *ctx);
+
+struct rename_effect {
+    double   factor;
+    uint16_t device; /* a hash of the renames; 0 for a name's own readings */
+};
+/* Returns what the renames do to a stored field that appears in this leg as `shown`. */
+struct rename_effect renames_find_effect(const struct rename_view *view, const struct leg *leg,
+                                         struct str stored, struct str shown);
 
 #endif

@@ -42,7 +42,9 @@ parse_rename(struct str key, struct str body, struct rename *r)
     bool        is_valid = !series_name_parse(str_take_until(&body, '\n'), &r->from) &&
                     !series_name_parse(str_take_until(&body, '\n'), &r->to) &&
                     !r->from.field.p == !r->to.field.p &&
-                    str_eq(key, write_key(r->from, expected)) && when_parse(body, until, &until);
+                    str_eq(key, write_key(r->from, expected)) &&
+                    when_parse(str_take_until(&body, '\n'), until, &until) &&
+                    (body.n == 0 || rename_parse_factor(body, &r->factor));
     r->until_ms = until.ms;
     return is_valid;
 }
@@ -141,6 +143,8 @@ server_rename(struct conn *c, const struct rename *r, uint64_t ref)
         buf_sayf(&body, "\n");
         series_name_write(r->to, &body);
         buf_sayf(&body, "\n%s", until);
+        if (r->factor > 0)
+            buf_sayf(&body, "\n%.17g", r->factor);
     }
     const struct publish_args args = publish_record_args(str_of(line), buf_str(&body));
     enum err                  e    = server_publish(c, &args, ref);

@@ -19,6 +19,7 @@ struct figures_column {
     int                       next;  /* the course has the hours before this one */
     struct course             found; /* the readings of that hour so far */
     uint64_t                  number_count;
+    struct rename_effect      effect;
 };
 
 struct figures_part {
@@ -51,14 +52,15 @@ find_day_before(struct query_part *p, const struct kept_series *s, int64_t ms)
     return s->first_day;
 }
 
-/* Returns the last whole day before the time with a reading above 0, or else the first day. */
+/* Returns the last whole day before the time with a reading above 0, or else the first day.  For a
+ * net meter, a reading below 0 is as good. */
 static int64_t
-find_positive_day(struct query_part *p, const struct kept_series *s, int64_t ms)
+find_positive_day(struct query_part *p, const struct kept_series *s, bool is_net, int64_t ms)
 {
     int64_t day = time_min(time_index(ms, DAY_MS) - 1, s->last_day);
     for (; day > s->first_day && p->st->error == ERR_OK; day--) {
         p->work += STATEMENT_WORK;
-        if (keeper_number(p->st, BIND(p->st, DAY_IS_POSITIVE, day, s->id), 0) > 0 &&
+        if (keeper_number(p->st, BIND(p->st, DAY_IS_POSITIVE, day, s->id, is_net), 0) > 0 &&
             query_part_has_valid_rows(s, span_around(day * DAY_MS, DAY_MS)))
             return day;
     }
@@ -77,8 +79,10 @@ query_figures_find_days(struct query_part *p, const struct feed *f, struct kept_
         rows_flush_series(p->st, s);
         int64_t start_ms = before_ms;
         if (f->fold->courses->wants_increase) {
+            bool    is_net = courses_find_counter(f->fold->courses, f->leg.to,
+                                                  feed_find_field(f, s->field)) == COUNTER_NET;
             int64_t day =
-                find_positive_day(p, s, time_min(f->fold->courses->range.from, days.until));
+                find_positive_day(p, s, is_net, time_min(f->fold->courses->range.from, days.until));
             start_ms = time_min(start_ms, (day + 1) * DAY_MS - METER_MARGIN_MS);
         }
         days.from = time_min(days.from, find_day_before(p, s, start_ms) * DAY_MS);
@@ -174,19 +178,23 @@ add_row(struct query_part *p, struct figures_column *c, const struct hour *h)
 static void
 settle_hours(struct query_part *p, struct figures_column *c, int64_t end)
 {
+    struct courses *set = p->source->fold->courses;
+    set->device         = c->effect.device;
+    set->factor         = c->effect.factor == 1 ? 0 : c->effect.factor;
     for (; c->next < end; c->next++) {
         const struct hour *h = &c->hour[c->next];
         if (h->needs_readings && c->number_count >= h->row.values.count)
-            course_add_all(p->source->fold->courses, c->course, &c->found);
+            course_add_all(set, c->course, &c->found);
         else
             add_row(p, c, h);
         if (h->needs_readings && c->number_count < h->row.values.count)
             planner_note_missing(&p->source->planner, p->claim, hour_times(p, c->next));
         if (h->needs_readings)
-            course_drop(p->source->fold->courses, &c->found);
+            course_drop(set, &c->found);
         c->number_count = 0;
     }
-    p->feed->fold->is_stopped |= courses_are_full(p->source->fold->courses);
+    set->factor = 0;
+    p->feed->fold->is_stopped |= courses_are_full(set);
 }
 
 /* ---- samples ---- */
@@ -254,6 +262,7 @@ query_figures_begin(struct query_part *p, struct kept_topic *t)
         c->id                    = s->id;
         c->series                = s;
         c->course                = courses_open(p->source->fold->courses, p->feed->leg.to, field);
+        c->effect                = feed_find_effect(p->feed, s->field);
         c->course->has_start     = true;
         c->found.stale_after_ms  = c->course->stale_after_ms;
         c->found.counter         = c->course->counter;

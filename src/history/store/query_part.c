@@ -32,6 +32,13 @@ struct part_column {
     for (struct part_column * (c) = (p)->column; (c) && (c) < (p)->column + (p)->column_count;     \
          (c)++)
 
+static void
+feed_column(const struct query_part *p, const struct part_column *c, const struct series_sum *sum)
+{
+    if (c->series)
+        feed_sum(p->feed, c->series->field, sum);
+}
+
 static uint32_t
 find_needed_field(const struct feed *f, struct str path, struct span times)
 {
@@ -91,7 +98,7 @@ add_row(struct query_part *p, struct part_column *c, struct span row, const stru
         ask_for_readings(c, row, values);
         return;
     }
-    feed_sum(p->feed, &(struct series_sum){SUM_EXACT, c->field, used, *values, {0}});
+    feed_column(p, c, &(struct series_sum){SUM_EXACT, c->field, used, *values, {0}});
     if (p->feed->query->need != NEEDS_LAST)
         return;
     c->count = 0;
@@ -201,7 +208,7 @@ feed_bare_row(struct query_part *p, const struct part_column *c, const struct sp
         sum.values.count -= row->found_count;
         sum.values.sum -= row->found_sum;
     }
-    feed_sum(p->feed, &sum);
+    feed_column(p, c, &sum);
 }
 
 /* Leaves the column with the rows that need a further scan. */
@@ -220,9 +227,10 @@ settle_rows(struct query_part *p, struct part_column *c)
                 add_row(p, c, row->times, &row->values);
         } else if (row->found_count >= row->values.count) {
             for (size_t i = 0; i < row->pieces.n / sizeof *piece; i++)
-                feed_sum(p->feed,
-                         &(struct series_sum){
-                             SUM_EXACT, c->field, span_around(piece[i].last_ms, 1), piece[i], {0}});
+                feed_column(
+                    p, c,
+                    &(struct series_sum){
+                        SUM_EXACT, c->field, span_around(piece[i].last_ms, 1), piece[i], {0}});
         } else if (row->times.until - row->times.from < HOUR_MS ||
                    !add_steps(p, c, row->times, row->values.count)) {
             planner_note_missing(planner, p->claim, span_around(row->times.from, HOUR_MS));

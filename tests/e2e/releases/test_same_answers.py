@@ -51,6 +51,8 @@ def find_reason(name, values, old, new):
         return "0.4.0 does not know the parameter"
     if name in ("final", "grace") and new[0] == 400:
         return "0.4.0 does not know this parameter of work groups"
+    if name == "factor" or new[1] != old[1] == new[1].replace(", factor", ""):
+        return "a rename has a factor"
     if name == "start" and "start must be" in new[1]:
         return "an existing group refuses an invalid start"
     if "give either" in old[1] and values == ["%zz"] and new[0] == 400:

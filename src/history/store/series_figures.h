@@ -1,10 +1,11 @@
-/* series_figures.h - the reads behind GET /series?with=average,increase,integral.
+/* series_figures.h - the reads behind GET /series?with=average,increase,integral,
+ * and behind increase() and average() of InfluxQL.
  *
  * The figures (history/series/course.h) need readings beyond the range, so they have reads of their
  * own, which follow that of the points.  The statistics find the last reading before the range
  * themselves.  For other topics, two further reads look for it in the log. */
-#ifndef FRONT_HTTP_SERIES_FIGURES_H
-#define FRONT_HTTP_SERIES_FIGURES_H
+#ifndef HISTORY_STORE_SERIES_FIGURES_H
+#define HISTORY_STORE_SERIES_FIGURES_H
 
 #include "history/series/chart.h"
 #include "history/series/course.h"

@@ -1,4 +1,4 @@
-#include "history/http/series_figures.h"
+#include "history/store/series_figures.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
@@ -31,6 +31,7 @@ add_sample(void *figures, const struct feed *feed, const struct sample *s,
             (f->read == FIGURES_NEWEST &&
              (feed->renames || s->ms >= courses_window(&f->courses).from)))
             continue;
+        f->courses.device = feed_find_effect(feed, r->field).device;
         course_add_reading(&f->courses, c, s->ms, reading_is_number(r) ? reading_number(r) : NAN);
         c->has_start |= s->is_point;
         f->lacking_count -= f->read == FIGURES_EARLIER && c->has_start;
@@ -51,11 +52,11 @@ series_figures_new(const struct series_query *points, struct reading_rules *rule
 {
     struct series_figures *f = mem_new(sizeof *f);
     f->rules                 = rules;
-    f->courses =
-        (struct courses){points->grid, points->range, now.ms, wants_increase, .rules = rules};
-    f->query      = *points;
-    f->query.need = NEEDS_FIGURES;
-    f->fold       = (struct series_fold){f, add_sample, .on_clear = clear_courses, &f->courses};
+    f->courses               = (struct courses){points->grid,   points->range, now.ms,
+                                                wants_increase, rules,         .field = points->field};
+    f->query                 = *points;
+    f->query.need            = NEEDS_FIGURES;
+    f->fold = (struct series_fold){f, add_sample, .on_clear = clear_courses, &f->courses};
     return f;
 }
 
