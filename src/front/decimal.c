@@ -35,10 +35,11 @@ write_short(struct buf *out, double value, double error_max)
     return false;
 }
 
-/* Writes the same text as the format "%.17g", which most means need.  Returns false for a size
+/* Writes the same text as the format "%.17g" for a `least` of 1e16, or "%.15g" for 1e14.
+ * Returns false for a size
  * whose fraction does not fit into 60 bits, or that may need an exponent. */
 static bool
-write_long(struct buf *out, double value)
+write_long(struct buf *out, double value, uint64_t least)
 {
     const uint64_t one  = UINT64_C(1) << 60;
     double         size = fabs(value);
@@ -47,22 +48,22 @@ write_long(struct buf *out, double value)
     uint64_t whole = (uint64_t)size, scaled = whole;
     uint64_t rest     = (uint64_t)((size - (double)whole) * (double)one);
     unsigned decimals = 0;
-    for (; scaled < UINT64_C(10000000000000000); decimals++) {
+    for (; scaled < least; decimals++) {
         scaled = scaled * 10 + rest * 10 / one;
         rest   = rest * 10 % one;
     }
-    /* A tie goes to the even digit.  17 digits tell all doubles apart, so `whole` gets no carry. */
+    /* A tie goes to the even digit.  A carry into the whole part leaves no decimals. */
     scaled += rest + scaled % 2 > one / 2;
     for (; decimals > 0 && scaled % 10 == 0; decimals--)
         scaled /= 10;
-    write_parts(out, value, whole, scaled, decimals);
+    write_parts(out, value, decimals > 0 ? whole : scaled, scaled, decimals);
     return true;
 }
 
 void
 decimal_write_exact(struct buf *out, double value)
 {
-    if (!write_short(out, value, 0) && !write_long(out, value))
+    if (!write_short(out, value, 0) && !write_long(out, value, (uint64_t)1e16))
         buf_sayf(out, "%.17g", value);
 }
 
@@ -71,6 +72,6 @@ void
 decimal_write_rounded(struct buf *out, double value)
 {
     bool is_plain = value == 0 ? !signbit(value) : fabs(value) >= 1e-4 && fabs(value) < 1e14;
-    if (!is_plain || !write_short(out, value, 3e-16))
+    if (!is_plain || (!write_short(out, value, 3e-16) && !write_long(out, value, (uint64_t)1e14)))
         buf_sayf(out, "%.15g", value);
 }
