@@ -223,8 +223,11 @@ count_restarting(struct points all)
             if (falls_further(p))
                 continue;
             struct point *back = find_return(all, p, peak, DROPOUT_MS, 0);
-            p                  = back ? back : p;
-            peak               = back ? peak : 0;
+            if (back && back[-1].value > 0 && back[1].value >= back[-1].value &&
+                back[1].value < peak / 2)
+                back = NULL; /* a spike, around which the new count goes on */
+            p    = back ? back : p;
+            peak = back ? peak : 0;
         }
         if (p->value <= peak)
             continue;

@@ -329,18 +329,21 @@ add_restarting_run(struct courses *set, struct course *c, const struct figures *
 {
     const struct summary *values = &hour->values;
     double                peaks = counter_find_hidden_peaks(&run), top = values->max;
-    /* The pace leaves out the largest steps, which the mean step of a short run reveals. */
+    /* The pace leaves out the largest steps, so a run may hide a jump back.  The jump shows in the
+     * mean step of a short run, or in an hour that has a dip, but is mostly near its peak. */
     double steps = (double)(values->count - 1) * (double)(run.at.last_ms - run.at.first_ms + 1) /
                    (double)(values->last_ms - hour->first_ms + 1);
     run.pace = fmax(run.pace, fmin(run.rise / fmax(steps, 1), 3 * run.pace));
+    if (values->min < top / 2 && summary_mean(values) > top * 0.7)
+        run.pace = run.rise;
     if (top > fmax(peaks, run.last)) /* a spike, or a part of another run */
         top = fmax(run.first, run.last);
     if (peaks == 0 || (run.pace <= top * 0.3 && summary_mean(values) <= top * 2 / 3)) {
         add_run(set, c, run);
         return;
     }
-    add_run(set, c,
-            (struct meter_run){run.at, run.first, top, top - run.first, .pace = top - run.first});
+    add_run(set, c, meter_run_of(run.at.first_ms, run.first));
+    add_run(set, c, meter_run_of(run.at.last_ms, top));
     add_run(set, c, meter_run_of(run.at.last_ms, run.last));
 }
 
