@@ -186,7 +186,7 @@ count_lifetime(struct points all)
 
 /* A leap is ten times all other gains of the days around, for each day of silence before it.  The
  * largest other step is left out, so that two leaps cannot hide each other.  Without other gains,
- * the old level is the measure. */
+ * the old level is the measure, except for a meter that is read too seldom to have any. */
 static bool
 is_leap(struct points all, const struct point *risen)
 {
@@ -200,7 +200,7 @@ is_leap(struct points all, const struct point *risen)
         count += p->gain > 0;
     }
     if (count == 0)
-        return level > 0 && level < needed;
+        return level > 0 && level < needed && risen->silent_ms <= COMPARED_MS;
     return others + (count < 3 ? largest : 0) < needed;
 }
 
