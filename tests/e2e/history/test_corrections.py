@@ -97,7 +97,7 @@ def test_a_corrected_series_equals_one_that_was_always_right(cluster: Cluster, a
     total = 0
     for i in range(90):
         machine.set_clock(START + i * 1300 + 60 - int(time.time()))
-        total += dice.randrange(1, 9)
+        total += dice.randrange(1, 9) * (i not in (30, 70))  # nothing counts between two devices
         shown = 9999 if i in (20, 80) else total
         messages = [("m/first", {"E": {"Total": shown if i < 30 else 5}})] * (i < 35)
         messages += [("m/second", {"kwh": shown if i < 70 else 7, "volt": 230})] * (i >= 30)
