@@ -9,7 +9,8 @@
  * - mark_is_exact: a message is marked exactly if it loses against an earlier one of the log.
  *   A cursor that has moved gets no mark while a still newer message lies ahead of it.
  * - watch_moves_forward: a watch gets no message that loses against an earlier one.
- * - repeat_has_cause: a clean MQTT session gets no more repeats than its broker has losers. */
+ * - repeat_has_cause: a clean MQTT session gets no more repeats than its broker has losers, and
+ *   values that were published again (core/overruled.h). */
 #include "sim/whole/clients/cast.h"
 
 #include "sim/whole/clients/channel.h"
@@ -258,8 +259,11 @@ keep_connected(void *ctx)
 {
     struct cache *c = ctx;
     cast_later(RECONNECT_MS, keep_connected, c);
+    /* `covered=1` takes some seconds to find out that a message is lost. */
+    bool is_patient = c->cursor.n > 0 && cast.phase != PHASE_BUSY;
     if (c->start_count != machine_start_count(c->broker) ||
-        (cast.phase == PHASE_BUSY && world_chance(2)) || (c->line && !c->content.is_complete))
+        (cast.phase == PHASE_BUSY && world_chance(2)) ||
+        (c->line && !c->content.is_complete && !is_patient))
         hang_up(c);
     if (c->line || (c->channel && c->channel->line))
         return;
@@ -358,7 +362,9 @@ caches_judge(void)
         CHECK(inspect_file(
             broker,
             "SELECT count(*) FROM (SELECT m.lamport <= max(m.lamport) OVER (PARTITION BY topic "
-            "ORDER BY m.lsn ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS loses FROM "
+            "ORDER BY m.lsn ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) OR "
+            "(length(body) > 0 AND row_number() OVER (PARTITION BY body ORDER BY m.lsn) > 1) "
+            "AS loses FROM "
             "messages m JOIN topics t ON t.id = topic WHERE name GLOB 'value/*') WHERE loses",
             note_losers, &truth));
         for (const struct cache *c = caches.at; c < caches.at + caches.count; c++)

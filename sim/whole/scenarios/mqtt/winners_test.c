@@ -394,4 +394,28 @@ SCENARIO(the_winner_follows_a_loser_that_has_bypassed_the_disk)
     }
 }
 
+/* Broken if a subscriber misses a value that is older than its subscription, and counts as relayed.
+ */
+SCENARIO(a_value_of_the_past_passes_a_full_disk)
+{
+    start_cluster(2);
+    expect_http(201, B, RETAIN, "old");
+    stop_broker(A);
+    status_of(http_begin(B, "POST /topics/t?acks=0\nHearsay-Retain: 1", "new"));
+    world_run_for(60000);
+    net_isolate(1u << A);
+    start_broker(A);
+    disk_set_full(A, true);
+    status_of(http_begin(A, "POST /topics/other", "finds the disk full"));
+    struct actor *a = connects(A, "client=cache clean");
+    subscribes(a, "filter=t qos=0");
+    acknowledges(a, true);
+    net_heal_all();
+    world_run_for(8000);
+    expect_http(201, B, "POST /topics/other", "is pushed");
+    world_run_for(1000);
+    disk_set_full(A, false);
+    expect_within(PATIENCE_MS, is_text(payloads(a), "old new"));
+}
+
 SCENARIOS_MAIN

@@ -265,8 +265,8 @@ is_due_in_pass(const struct retained_sender *r, const struct subscription *subsc
     bool is_in_pass = position > subscription->supplied_sent && position <= r->last_supplied;
     if (e->lsn < subscription->retained_upto)
         return is_in_pass && !(e->live == 0 && mqtt_history_covers(server, subscription, e));
-    if (server_was_relayed(server, e))
-        return is_in_pass;
+    if (is_in_pass && server_was_relayed(server, e))
+        return true;
     if (position == SUPPLIED_BEFORE)
         is_in_pass = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn;
     return is_in_pass && e->body.n > 0 && mqtt_past_is_skipped(server, subscription, e);
