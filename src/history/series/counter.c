@@ -126,12 +126,12 @@ find_return(struct points all, const struct point *dip, double level, int64_t ju
     return NULL;
 }
 
-/* Walks backwards from `centre`, and then forwards, through the points within COMPARED_MS of it.
- * Returns the point after `p` on that walk, or NULL. */
+/* Walks backwards from `centre`, and then forwards, through the points within COMPARED_MS of it or
+ * of the silence before it.  Returns the point after `p` on that walk, or NULL. */
 static const struct point *
 walk_around(struct points all, const struct point *centre, const struct point *p)
 {
-    if (p <= centre && p > all.at && centre->ms - p[-1].ms <= COMPARED_MS)
+    if (p <= centre && p > all.at && centre->ms - centre->silent_ms - p[-1].ms <= COMPARED_MS)
         return p - 1;
     p = p > centre ? p + 1 : centre + 1;
     return p->ms - centre->ms <= COMPARED_MS ? p : NULL;

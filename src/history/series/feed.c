@@ -52,7 +52,7 @@ feed_renamed_sample(const struct feed *f, const struct sample *s, const struct r
     for (uint32_t i = 0; i < f->query->field_count; i++) {
         const struct reading *r = readings[i];
         double factor = r && reading_is_number(r) ? feed_find_effect(f, r->field).factor : 1;
-        if (factor == 1)
+        if (!r || factor == 1)
             continue;
         scaled      = scaled ? scaled : mem_new(f->query->field_count * sizeof *scaled);
         scaled[i]   = (struct reading){r->field, .number = meter_scale(reading_number(r), factor),
