@@ -153,7 +153,9 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
 static void
 end_read(struct influx_run *r)
 {
-    influx_hold_memory(r);                      /* the source may have stopped for lack of room */
+    influx_hold_memory(r); /* the source may have stopped for lack of room */
+    if (r->stage == STAGE_NEWEST && r->source->renames && r->query->request.rules)
+        r->found_count = 0; /* the statistics may have a later reading under an old name */
     if (r->source->query.need == NEEDS_NAMES) { /* the next stage judges topics in another way */
         map_fini(&r->verdicts);
         map_init(&r->verdicts);

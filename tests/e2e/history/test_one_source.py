@@ -202,8 +202,13 @@ def take_room_away(h: History) -> None:
     wait_for(lambda: h.broker.http("GET", "/series") and not query(path_of(h.broker), left), 60, "a smaller file")
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("place", [pytest.param(name, marks=[pytest.mark.ci] * (name != "both")) for name in PLACES])
+MARKS = {"log": [pytest.mark.ci], "blocks": [pytest.mark.ci], "no_room": [pytest.mark.long]}
+CASES = [pytest.param(place, seed, marks=MARKS.get(place, [])) for place in PLACES for seed in SEEDS]
+# In this history, the last reading of a topic without statistics comes from an old name that has them.
+CASES += [pytest.param("both", 8, marks=pytest.mark.ci, id="last_of_an_old_name")]
+
+
+@pytest.mark.parametrize("place, seed", CASES)
 def test_all_answers_agree_with_a_list_of_the_readings(cluster: Cluster, place: str, seed: int) -> None:
     # Broken if an answer depends on where the readings are, or misses a replacement, a deletion or a rename.
     machine, dice = Machine(cluster.folder), random.Random(seed)
@@ -226,3 +231,11 @@ def test_all_answers_agree_with_a_list_of_the_readings(cluster: Cluster, place: 
     if place in ("blocks", "both"):
         settle(broker)
         check_export(history)
+
+
+@pytest.mark.both_engines
+def test_a_chart_counts_a_rewritten_point_once(broker: Broker) -> None:
+    for value in 100, 20:
+        influx.write(broker.http, [f"power w={value} {midnight(1)}000000000\n"])
+    [chart] = series(broker, WRITTEN + "power", f"field=w&since=3d&until={iso(midnight(0))}&step=1d")["series"]
+    assert [(p["count"], p["mean"]) for p in chart["points"]] == [(1, 20)]
