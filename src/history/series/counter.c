@@ -111,15 +111,15 @@ list_points(const struct meter_runs *list, enum counter_kind kind)
 }
 
 /* Returns the point with which the meter is back at `level` after a dip, or NULL.  The meter has
- * `jump_ms` if it makes half of the way in one step, and otherwise `climb_ms`. */
+ * `jump_ms` if it rises by `jump` in one step, and otherwise `climb_ms`. */
 static struct point *
-find_return(struct points all, const struct point *dip, double level, int64_t jump_ms,
+find_return(struct points all, const struct point *dip, double level, double jump, int64_t jump_ms,
             int64_t climb_ms)
 {
     bool has_jumped = false;
     for (struct point *p = &all.at[dip->higher]; p->ms - dip->ms <= jump_ms;
          p               = &all.at[p->higher]) {
-        has_jumped |= p->step >= (level - dip->value) / 2;
+        has_jumped |= p->step >= jump;
         if (p->value >= level)
             return has_jumped || p->ms - dip->ms < climb_ms ? p : NULL;
     }
@@ -170,7 +170,8 @@ count_lifetime(struct points all)
         } else if (value < level) {
             if (value == 0)
                 continue;
-            struct point *back = find_return(all, p, level, METER_MARGIN_MS, SPIKE_MS + 1);
+            struct point *back =
+                find_return(all, p, level, (level - value) / 2, METER_MARGIN_MS, SPIKE_MS + 1);
             if (back) {
                 p = back - 1;
                 continue;
@@ -212,22 +213,36 @@ falls_further(const struct point *p)
     return p[1].ms - p->ms <= DROPOUT_MS && p[1].value < p->value;
 }
 
+/* Returns the point with which the meter jumps back to its peak, or NULL if it has restarted.  The
+ * count began `age_ms` ago.  A new count soon reaches a young peak, so a return has to be much
+ * quicker.  A 0 that comes too early for a daily restart may last longer, if one step undoes it. */
+static struct point *
+find_dropout_end(struct points all, const struct point *dip, double peak, int64_t age_ms)
+{
+    double        fall = peak - dip->value;
+    struct point *back = find_return(all, dip, peak, fall / 2, time_min(age_ms / 3, DROPOUT_MS), 0);
+    if (!back && dip->value == 0 && age_ms < DAY_MS - DROPOUT_MS)
+        back = find_return(all, dip, peak, fall, time_min(age_ms / 2, SPIKE_MS), 0);
+    if (back && back[-1].value > 0 && back[1].value >= back[-1].value && back[1].value < peak / 2)
+        return NULL; /* a spike, around which the new count goes on */
+    return back;
+}
+
 /* A spike in the middle of a count shows itself, because the meter goes on near its earlier peak.
  * A spike before a 0 looks like a shower before midnight, so is_spike() judges it by its size. */
 static void
 count_restarting(struct points all)
 {
-    double peak = all.at->value;
+    double  peak     = all.at->value;
+    int64_t begun_ms = all.at->ms - DAY_MS;
     for (struct point *p = all.at + 1; p < all.at + all.count; p++) {
         if (p->value < peak / 2) {
             if (falls_further(p))
                 continue;
-            struct point *back = find_return(all, p, peak, DROPOUT_MS, 0);
-            if (back && back[-1].value > 0 && back[1].value >= back[-1].value &&
-                back[1].value < peak / 2)
-                back = NULL; /* a spike, around which the new count goes on */
-            p    = back ? back : p;
-            peak = back ? peak : 0;
+            struct point *back = find_dropout_end(all, p, peak, p->ms - begun_ms);
+            begun_ms           = back ? begun_ms : p[-1].ms;
+            p                  = back ? back : p;
+            peak               = back ? peak : 0;
         }
         if (p->value <= peak)
             continue;

@@ -7,7 +7,8 @@
  *                  within six hours, or is a leap.  If the meter falls, and does not jump back
  *                  within a week, counting goes on from there.  A 0 may last for any time.
  *     restarting   The peaks are added up.  The meter has restarted at the bottom of a fall to less
- *                  than half, unless it jumps back within two hours.  Spikes do not count.
+ *                  than half, unless it jumps back within two hours and a third of the count's
+ *                  age, or up to six hours after an untimely 0.  Spikes do not count.
  *     net          Each change counts, also a fall.  A reading of exactly 0 is skipped.
  *
  * The rules need only the ends of runs, so a declaration also applies to rows that were written
