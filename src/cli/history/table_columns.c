@@ -94,17 +94,17 @@ table_begin(struct table_file *f)
     t->id_column = table_find_column(&f->header, STR("id"));
     t->column    = arena_take(&t->arena, t->width * sizeof *t->column);
     for (size_t i = 0; i < t->width; i++) {
-        struct column *c      = &t->column[i];
-        c->title              = f->header.cell[i];
-        c->role               = COLUMN_VALUES;
-        c->unit_column        = NO_COLUMN;
-        const struct str unit = table_cell(&f->units, i);
-        c->title_unit         = unit_parse(
-                    unit_is_known(unit) ? unit : unit_find_in_title(unit.n > 0 ? unit : c->title));
-        c->has_name_title = title_is_name(c->title);
-        c->has_time_title = t->has_dates_in_titles ? cell_time_parse(c->title, NULL, &time)
-                                                   : cell_time_is_clock(c->title);
-        t->title_time     = c->has_time_title && t->title_time.n == 0 ? c->title : t->title_time;
+        struct column *c       = &t->column[i];
+        c->title               = f->header.cell[i];
+        c->role                = COLUMN_VALUES;
+        c->unit_column         = NO_COLUMN;
+        const struct str unit  = table_cell(&f->units, i);
+        const struct str known = unit_is_known(unit) ? unit : unit_find_in_title(unit);
+        c->title_unit          = unit_parse(known.n > 0 ? known : unit_find_in_title(c->title));
+        c->has_name_title      = title_is_name(c->title);
+        c->has_time_title      = t->has_dates_in_titles ? cell_time_parse(c->title, NULL, &time)
+                                                        : cell_time_is_clock(c->title);
+        t->title_time = c->has_time_title && t->title_time.n == 0 ? c->title : t->title_time;
     }
     apply_option(f, f->in->layout.columns, COLUMN_VALUES);
     apply_option(f, f->in->layout.name_columns, COLUMN_NAME);

@@ -618,6 +618,7 @@ several_rows_of_titles(void **state)
         expect(table, wanted);
     }
     expect(twins, "!--header");
+    expect("time,kWh,b\n,Tot,W\n" AT_10 ",2000 Wh,2\n", "t#kWh 10:00 2;t#b 10:00 2;");
     expect(",a,b\ntime,°C,%\n" AT_10 ",1,2\n", "!--header");
     expect("Customer,Smith,Berlin\nWhen,W,V\n" AT_10 ",1,2\n", "t#W 10:00 1;t#V 10:00 2;");
     expect_with((struct table_layout){.header = "time,a,b"}, twins, wanted);
