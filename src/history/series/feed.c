@@ -45,6 +45,16 @@ feed_find_effect(const struct feed *f, struct str path)
                : (struct rename_effect){1, 0};
 }
 
+bool
+feed_mixes_units(const struct feed *f, struct str path, int64_t last_ms)
+{
+    struct feed later    = *f;
+    later.leg.times.from = last_ms;
+    return last_ms >= f->leg.times.until &&
+           feed_find_field(&later, path) == feed_find_field(f, path) &&
+           feed_find_effect(&later, path).factor != feed_find_effect(f, path).factor;
+}
+
 static void
 feed_renamed_sample(const struct feed *f, const struct sample *s, const struct reading **readings)
 {

@@ -49,6 +49,9 @@ uint32_t feed_find_field(const struct feed *f, struct str path);
 bool     feed_counts_messages(const struct feed *f);
 /* The field has to be one that feed_find_field() finds. */
 struct rename_effect feed_find_effect(const struct feed *f, struct str path);
+/* Returns true if a row that begins in the leg has its last reading under another factor.  No
+ * factor suits such a row, so only its single readings can count. */
+bool feed_mixes_units(const struct feed *f, struct str path, int64_t last_ms);
 
 /* The samples must be sorted, with their hidden readings marked. */
 void feed_samples(const struct feed *f, const struct sample *samples, size_t count);

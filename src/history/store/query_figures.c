@@ -165,6 +165,11 @@ add_row(struct query_part *p, struct figures_column *c, const struct hour *h)
 {
     struct courses       *set    = p->source->fold->courses;
     const struct summary *values = &h->row.values;
+    if (values->count > 0 && values->last_ms >= p->feed->leg.times.until) {
+        c->course->is_approximate |= span_meets(hour_times(p, c->next), set->range);
+        if (c->series && feed_mixes_units(p->feed, c->series->field, values->last_ms))
+            return;
+    }
     if (h->has_text && (h->has_figures ? h->text_ms < h->row.first_ms
                                        : values->count == 0 || h->text_ms > values->last_ms))
         course_add_reading(set, c->course, h->text_ms, NAN);

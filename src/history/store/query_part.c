@@ -201,7 +201,9 @@ feed_bare_row(struct query_part *p, const struct part_column *c, const struct sp
     struct series_sum sum = {SUM_BARE, c->field, row->times, row->values, {0}};
     if (p->mode != PART_SUMS && row->times.until - row->times.from == HOUR_MS)
         read_shape(p, c, &sum);
-    if (!feed_has_time(p->feed, row->times.from, 0)) {
+    if (!feed_has_time(p->feed, row->times.from, 0) ||
+        (c->series && c->field != SERIES_MESSAGES &&
+         feed_mixes_units(p->feed, c->series->field, row->values.last_ms))) {
         sum.values = (struct summary){0};
     } else if (p->mode != PART_SUMS && row->found_count > 0) {
         sum.kind = SUM_REST;

@@ -144,6 +144,19 @@ def test_a_rename_is_a_boundary_with_a_factor(cluster: Cluster, args: list[str])
 
 
 @pytest.mark.ci
+def test_a_row_with_two_units_is_left_out(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    """Broken if a factor also multiplies the readings after the change, because only their row is left."""
+    [broker] = cluster.make(1, args=["--statistics", "10y"])
+    start, table = midnight(100), tmp_path / "meter.csv"
+    values = (1, 2, 3, 4000, 5000, 6000)
+    table.write_text("time,value\n" + "".join(f"{iso(start + i * 1800)},{v}\n" for i, v in enumerate(values)))
+    assert broker.cli("import", "--history", "--topic", "m", str(table)).returncode == 0
+    assert broker.cli("rename", "m", "m", "--factor", "1000", "--at", iso(start + 5400)).returncode == 0
+    [one] = series(broker, "m", f"since={iso(start)}&until={iso(start + DAY)}&step=1d&with=increase")["series"]
+    assert (one["points"][0]["max"], one["increase"], one["approximate"]) == (6000, 2000, True)
+
+
+@pytest.mark.ci
 def test_a_factor_waits_for_the_upgrade_of_every_member(cluster: Cluster) -> None:
     """Broken if a member that would ignore the rename gets one with a factor, also while it is away."""
     new, old = cluster.make(2, start=False)
