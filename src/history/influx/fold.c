@@ -235,7 +235,8 @@ static void
 on_words(void *run, struct str topic, uint32_t field)
 {
     struct influx_run *r = run;
-    if (r->call_count == 0 && r->input == INPUT_MQTT && r->query->request.keeps_texts)
+    if ((r->call_count == 0 || condition_has_fields(r)) && r->input == INPUT_MQTT &&
+        r->query->request.keeps_texts)
         names_add(r, &r->word_fields, topic, r->field[field]);
 }
 

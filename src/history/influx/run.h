@@ -349,7 +349,7 @@ struct influx_run {
 
     /* fold.c */
     struct influx_names   groups;      /* by measurement and the values of their tags */
-    struct influx_names   word_fields; /* by MQTT topic; only for a plain SELECT */
+    struct influx_names   word_fields; /* by MQTT topic; for a plain SELECT or a condition */
     struct influx_series *recent;
     struct influx_value  *value; /* of the current sample, by field */
     uint32_t              used_group_count, serial, found_count;
@@ -509,6 +509,9 @@ bool condition_holds(struct influx_run *r, const struct influx_series *s,
 bool                condition_keep_verdict(struct influx_run *r, uint64_t key, bool is_yes);
 struct influx_value condition_compute(const struct influx_node  *n,
                                       const struct influx_scope *scope);
+/* The words "off" and "on" are stored as numbers.  Among other words, they become words again. */
+struct influx_value condition_compute_word(const struct influx_run *r, const struct influx_node *n,
+                                           const struct influx_scope *scope);
 /* Computes a time or a duration.  Returns false if the statement has failed. */
 bool condition_compute_ns(struct influx_run *r, const struct influx_node *n, int64_t *ns);
 

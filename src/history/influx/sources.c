@@ -300,8 +300,8 @@ sources_choose(struct influx_run *r)
     const struct influx_statement *s = r->statement;
     if (lacks_database(r, s->sources))
         influx_warn(r, WARNING_DATABASE,
-                    "database not found: it has no points that you may read, so check its name "
-                    "with SHOW DATABASES");
+                    "database not found: it has no points that you may read, so check its spelling "
+                    "and your rights");
     choose_written_series(r);
     if (s->kind == STATEMENT_DATABASES || s->kind == STATEMENT_POLICIES)
         return;

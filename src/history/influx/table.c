@@ -178,18 +178,6 @@ pass_row_to_parent(struct influx_run *r, int64_t ns, const struct influx_scope *
     fold_add(parent, &r->group->series, ns, parent->value);
 }
 
-/* The words "off" and "on" are stored as numbers.  Among other words, they become words again. */
-static struct influx_value
-compute_column(const struct influx_run *r, const struct influx_node *n,
-               const struct influx_scope *scope)
-{
-    const struct influx_value value = condition_compute(n, scope);
-    if (value.type != TYPE_FLOAT || (value.number != 0 && value.number != 1) ||
-        !shows_words(r, n, scope))
-        return value;
-    return value_of_text(value.number == 1 ? STR("on") : STR("off"));
-}
-
 static void
 write_row(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
 {
@@ -203,7 +191,9 @@ write_row(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
     answer_time(r, ns);
     for (uint32_t i = 0; i < r->column_count; i++) {
         render(&r->query->out, STR(","));
-        answer_value(&r->query->out, compute_column(r, r->column[i].node, scope));
+        answer_value(&r->query->out, r->call_count > 0
+                                         ? condition_compute(r->column[i].node, scope)
+                                         : condition_compute_word(r, r->column[i].node, scope));
     }
 }
 

@@ -336,6 +336,10 @@ def test_a_field_of_words_stays_one_of_words(cluster: Cluster) -> None:
             "off",
             0,
         ]
+        assert values(http, "SELECT value FROM hvac WHERE value =~ /^(off|heat)$/") == ["off", "heat", "off"]
+        assert values(http, "SELECT count(value) FROM hvac WHERE value !~ /off/") == [2]
+        assert values(http, "SELECT v FROM (SELECT value AS v FROM hvac) WHERE v =~ /on/") == ["on"]
+        assert values(http, "SELECT value FROM watts WHERE value !~ /[a-z]/") == [0, 1]
         assert values(http, "SELECT value * 1 FROM hvac") == [0, None, 1, 0]
         assert values(http, "SELECT sum(value) FROM (SELECT value FROM hvac)") == [1]
 
