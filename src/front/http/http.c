@@ -8,6 +8,7 @@
 #include "front/http/http_poll.h"
 #include "front/http/http_refusal.h"
 #include "front/access.h"
+#include "front/lifecycle.h"
 #include "front/refusal.h"
 #include "front/render.h"
 #include "front/stranger.h"
@@ -760,6 +761,18 @@ front_options(struct conn *c)
         judge_again(facts, &h->due[i % HTTP_DUE_MAX].as);
 }
 
+/* A stop does not wait for reads of history, which can take minutes. */
+static void
+front_finishing(struct conn *c)
+{
+    struct http_conn *h = conn_state(c);
+    if (!h || !h->is_reading_range || server_stop_phase(conn_server(c)) != STOP_GOODBYE)
+        return;
+    h->is_reading_range = false;
+    h->as.keep_alive    = false;
+    http_reply_problem(c, h, 503, "stopping", "this broker is stopping: use another one");
+}
+
 static void
 front_close(struct conn *c)
 {
@@ -799,5 +812,6 @@ const struct front front_http = {
     .options     = front_options,
     .ousted      = front_ousted,
     .owes_answer = front_owes_answer,
+    .finishing   = front_finishing,
     .close       = front_close,
 };

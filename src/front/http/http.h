@@ -137,7 +137,7 @@ struct http_conn {
 
     const struct solo_call *call; /* NULL if none is running */
     void                   *call_state;
-    bool is_reading_range; /* the server reads a range for the call (http_range.h) */
+    bool is_reading_range; /* the call awaits a range (http_range.h), and has sent nothing yet */
 
     /* The start of "METHOD PATH" of the request with the number `summary_of`, for the log.  The
      * query is left out, because it may hold a secret. */

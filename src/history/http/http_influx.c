@@ -168,15 +168,15 @@ start_read(struct conn *c, struct http_query *q, const struct range *range)
 {
     const struct str   all  = STR("#");
     const struct range turn = {.filter = &all, .filter_count = 1, .is_early = true};
-    struct http_conn  *h    = conn_state(c);
-    q->visitor.visit        = range ? visit_message : NULL;
+    bool               has_started;
+    q->visitor.visit = range ? visit_message : NULL;
     if (q->has_sent_head)
-        h->is_reading_range = server_read_range(c, range ? range : &turn, &q->visitor) == ERR_OK;
+        has_started = server_read_range(c, range ? range : &turn, &q->visitor) == ERR_OK;
     else if (range || q->is_for_written_series)
-        http_range_continue(c, range ? range : &turn, &q->visitor);
+        has_started = http_range_continue(c, range ? range : &turn, &q->visitor);
     else
-        http_range_start(c, &turn, &q->visitor);
-    if (h->is_reading_range)
+        has_started = http_range_start(c, &turn, &q->visitor);
+    if (has_started)
         return;
     if (q->has_sent_head)
         break_off_answer(c);

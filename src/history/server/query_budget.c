@@ -41,8 +41,10 @@ static const struct solo_call waiting_call = {.ousted = http_call_abort, .close 
 static void
 refuse_ticket(struct query_ticket *t)
 {
+    struct http_conn *h = conn_state(t->conn);
+    h->is_reading_range = false;
     t->budget->refused_count++;
-    http_reply_problem(t->conn, conn_state(t->conn), 503, "too_many", QUERY_CROWDED_OUT);
+    http_reply_problem(t->conn, h, 503, "too_many", QUERY_CROWDED_OUT);
 }
 
 static void
@@ -88,9 +90,10 @@ admit_tickets(struct query_budget *b)
         leave_queue(t);
         b->running_count++;
         t->user->running_count++;
-        t->room       = (struct query_room){&b->pool, t->wanted_bytes, 0};
-        h->call       = NULL;
-        h->call_state = NULL;
+        t->room             = (struct query_room){&b->pool, t->wanted_bytes, 0};
+        h->call             = NULL;
+        h->call_state       = NULL;
+        h->is_reading_range = false;
         t->start(t, c);
     }
     b->is_admitting = false;
@@ -133,9 +136,10 @@ query_ticket_enter(struct query_ticket *t, struct conn *c)
         t->budget = b;
         t->user   = find_or_add_user(b, conn_user(c));
     }
-    t->conn       = c;
-    h->call       = &waiting_call;
-    h->call_state = t;
+    t->conn             = c;
+    h->call             = &waiting_call;
+    h->call_state       = t;
+    h->is_reading_range = true;
     list_push_back(&b->queue, &t->in_queue);
     if (has_room_for_user(t->user->waiting_count++, b->waiting_count++,
                           PLACES_A_SEAT * b->seat_count))

@@ -8,7 +8,7 @@ import statistics
 import subprocess
 import urllib.parse
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 import pytest
 
@@ -89,6 +89,29 @@ def test_a_long_answer_comes_in_chunks_and_may_end_with_an_error(broker: Broker)
     first, second = answer.json()["results"]
     assert answer.headers["Transfer-Encoding"] == "chunked" and "not supported" in second["error"]
     assert [len(series["values"]) for series in first["series"]] == [36001, 36001]
+
+
+@pytest.mark.ci
+def test_a_stop_refuses_the_queries_whose_answer_has_not_begun(cluster: Cluster, tmp_path: Path) -> None:
+    broker = start_small(cluster, tmp_path, 32, [])
+    publish(broker, [("x" * 400, 1)] * 1000)
+    path = "/query?q=" + urllib.parse.quote(f"SELECT value{', topic' * 100} FROM mqtt_consumer")
+    with contextlib.ExitStack() as stack:
+
+        def send(target: str, connection: str = "close") -> BinaryIO:
+            client = stack.enter_context(socket.create_connection((broker.ip, broker.port), HUNG_S))
+            client.sendall(f"GET {target} HTTP/1.1\r\nHost: localhost\r\nConnection: {connection}\r\n\r\n".encode())
+            return stack.enter_context(client.makefile("rb"))
+
+        begun = [send(path) for _ in range(3)]
+        assert all(client.read(12) == b"HTTP/1.1 200" for client in begun)
+        waiting = [send(path), send("/series/t", "keep-alive")]
+        wait_for(lambda: broker.metric("queries_waiting") == 2, what="queries that wait")
+        broker.process.terminate()
+        for answer in (client.read() for client in waiting):
+            assert answer.startswith(b"HTTP/1.1 503") and answer.count(b'"code":"stopping"') == 1
+        assert all(b"HTTP/1.1" not in client.read() for client in begun)
+    assert broker.process.wait(HUNG_S) == 0
 
 
 @pytest.mark.long
