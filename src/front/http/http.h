@@ -223,6 +223,8 @@ void http_reply_problem_with(struct conn *c, struct http_conn *h, const struct h
                              const struct http_header *extra);
 /* The head of an answer without a length: chunks follow, or in HTTP/1.0 just bytes. */
 void http_write_stream_head(struct conn *c, const struct http_reply_as *as, struct str type);
+void http_write_stream_head_with(struct conn *c, const struct http_reply_as *as, struct str type,
+                                 const struct http_header *extra, uint32_t extra_count);
 /* End a solo call, a HEAD, with it. */
 void http_reply_stream_head(struct conn *c, struct http_conn *h, struct str type);
 /* End a solo call whose answer was such a stream. */

@@ -138,7 +138,14 @@ http_write(struct conn *c, const struct http_reply_as *as, const struct http_sai
 void
 http_write_stream_head(struct conn *c, const struct http_reply_as *as, struct str type)
 {
-    struct http_header header[COMMON_MAX];
+    http_write_stream_head_with(c, as, type, NULL, 0);
+}
+
+void
+http_write_stream_head_with(struct conn *c, const struct http_reply_as *as, struct str type,
+                            const struct http_header *extra, uint32_t extra_count)
+{
+    struct http_header header[COMMON_MAX + HTTP_EXTRA_MAX];
     char               date[HTTP_DATE_BYTES];
     http_date(server_wall(conn_server(c)), date);
     struct http_answer a = {
@@ -151,6 +158,9 @@ http_write_stream_head(struct conn *c, const struct http_reply_as *as, struct st
         .header        = header,
         .header_count  = add_common(as, 200, header),
     };
+    CHECK(extra_count <= HTTP_EXTRA_MAX);
+    for (uint32_t i = 0; i < extra_count; i++)
+        header[a.header_count++] = extra[i];
     CHECK(http_head_write(conn_out(c), &a) == ERR_OK);
 }
 

@@ -121,9 +121,10 @@ free_query(struct http_query *q)
 static void
 write_piece(struct conn *c, struct http_query *q, struct str piece)
 {
-    const struct http_conn *h = conn_state(c);
+    const struct http_conn  *h         = conn_state(c);
+    const struct http_header headers[] = HEADERS;
     if (!q->has_sent_head)
-        http_write_stream_head(c, &h->as, HTTP_JSON);
+        http_write_stream_head_with(c, &h->as, HTTP_JSON, headers, 2);
     q->has_sent_head = true;
     if (h->as.version_minor > 0)
         CHECK(http_chunk_write(conn_out(c), piece) == ERR_OK);

@@ -87,6 +87,7 @@ def test_a_long_answer_comes_in_chunks_and_may_end_with_an_error(broker: Broker)
         assert http("HEAD", path).status == 200
         answer = http("GET", path)
     first, second = answer.json()["results"]
+    assert answer.headers["X-Influxdb-Version"].startswith("1.")
     assert answer.headers["Transfer-Encoding"] == "chunked" and "not supported" in second["error"]
     assert [len(series["values"]) for series in first["series"]] == [36001, 36001]
 
