@@ -55,7 +55,11 @@ journal_has(const struct journal *j, struct mark m)
 {
     if (vector_has(&j->visible, m))
         return true;
-    const struct retired *r = journal_retired(j, m.stream);
+    /* If a peer has retired the stream, the log accepts no more of it, whoever still shows it. */
+    const struct stream *s = journal_find(j, m.stream);
+    if (s)
+        return m.seq <= s->over_at && s->visible == s->held;
+    const struct retired *r = find_retired(j, m.stream);
     return r && m.seq <= r->head;
 }
 

@@ -390,4 +390,28 @@ SCENARIO(a_group_counts_a_job_whose_stream_retired_behind_a_cut)
     expect_text(member_of(expect_http(200, B, "GET /groups/g", ""), "removed"), "1");
 }
 
+/* B would wait for the end of a stream that A still shows, and that C has told B to refuse. */
+SCENARIO(a_cursor_is_covered_although_a_peer_still_has_a_retired_stream)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(3);
+    expect_http(201, A, "POST /topics/t?acks=3", "1");
+    stop_broker(B);
+    const char *cursor = member_of(expect_http(201, A, "POST /topics/t?acks=2", "2"), "cursor");
+    stop_broker(A);
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+
+    start_broker(B);
+    world_run_for(10000);
+    stop_broker(C);
+    start_broker(A);
+    await_cluster();
+    expect_http(201, B, "POST /topics/t", "3");
+    struct request *r =
+        expect_http(200, B, text_of("GET /topics/t?covered=1&wait=5&cursor=%s", cursor), "");
+    expect_text(member_of(r, "messages.0.body"), "3");
+}
+
 SCENARIOS_MAIN
