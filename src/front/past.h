@@ -20,5 +20,7 @@ const struct vector *server_latest_vector(const struct server *s);
 /* Has this message returned after a crash, behind a newer one of its topic?  See
  * core/log/overtaken.h. */
 bool server_is_superseded(const struct server *s, const struct entry *e);
+/* Returns the lowest lsn that retention has left in the log, or 0 with another engine. */
+uint64_t server_first_lsn(const struct server *s);
 
 #endif

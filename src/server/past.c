@@ -1,6 +1,7 @@
 /* past.c - answers the questions of front/past.h from core. */
 #include "front/past.h"
 
+#include "core/log/journal.h"
 #include "core/past.h"
 #include "core/supplied.h"
 #include "server/core_access.h"
@@ -34,6 +35,12 @@ const struct vector *
 server_latest_vector(const struct server *s)
 {
     return server_broker(s) ? broker_latest(server_broker(s)) : server_vector(s);
+}
+
+uint64_t
+server_first_lsn(const struct server *s)
+{
+    return server_broker(s) ? broker_journal(server_broker(s))->lsn_first : 0;
 }
 
 bool

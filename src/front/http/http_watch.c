@@ -185,7 +185,10 @@ continue_watch(struct conn *c, struct http_conn *h)
         return;
     }
     for (struct entry e; w->state == WATCH_FOLLOWING && server_pull_with_expired(c, w->sub, &e);) {
-        if (e.gap_to != 0) {
+        /* The client may have got the original of this copy, before the store could mark it. */
+        bool may_have_loser = h->is_early && e.ruling == RULING_OUTRANKED &&
+                              headers_have_line(e.headers, STR(BYPASS_HEADER));
+        if (e.gap_to != 0 || may_have_loser) {
             end_watch(c, h, ERR_OK);
             return;
         }

@@ -4,6 +4,7 @@
 #include "base/digits.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
+#include "front/past.h"
 
 enum { TOPIC_OVERHEAD_BYTES = 104 }; /* a struct owed_topic, and its slot in the map */
 
@@ -126,6 +127,75 @@ mqtt_owed_on_withheld(struct mqtt_session *s, struct str name)
         owed->scope = OWED_ALL_LATER;
 }
 
+static struct owed_removed *
+note_removed(struct mqtt_session *s, uint64_t from_lsn)
+{
+    struct owed_removed *removed = &begin_debt(s)->removed;
+    if (removed->state == REMOVED_NONE || from_lsn < removed->from_lsn)
+        removed->from_lsn = from_lsn;
+    removed->state = REMOVED_NOTED;
+    return removed;
+}
+
+/* A clearing that the broker has made up has no id by which a resend could find it. */
+static bool
+has_unlogged_flight(const struct mqtt_session *s)
+{
+    FLIGHTS_EACH (f, &s->flights)
+        if (f->is_retained && !f->has_pubrec && f->lsn == 0 && f->mark.seq == 0)
+            return true;
+    return false;
+}
+
+void
+mqtt_owed_on_resume(struct mqtt_session *s, uint64_t lsn)
+{
+    /* A reader that begins at an lsn gets no gaps for retired streams. */
+    if (lsn > 0 && lsn < server_first_lsn(s->server))
+        note_removed(s, lsn)->upto_lsn = server_first_lsn(s->server);
+    if (has_unlogged_flight(s))
+        begin_debt(s)->scope = OWED_ALL;
+}
+
+bool
+mqtt_owed_has_debt(const struct mqtt_session *s)
+{
+    return s->owed || has_unlogged_flight(s);
+}
+
+void
+mqtt_owed_on_gap(struct mqtt_session *s, const struct entry *gap, uint64_t from_lsn)
+{
+    /* A gap with a time is part of the log, and the peers supply its values (core/supplied.h). */
+    if (gap->wall.ms != 0 || server_first_lsn(s->server) == 0)
+        return;
+    struct owed_removed *removed = note_removed(s, from_lsn);
+    enum err err = vector_raise(&removed->last, (struct mark){gap->mark.stream, gap->gap_to});
+    if (err == ERR_OK && vector_seq(&removed->first, gap->mark.stream) == 0)
+        err = vector_set(&removed->first, gap->mark);
+    if (err != ERR_OK)
+        s->owed->scope = OWED_ALL;
+}
+
+bool
+mqtt_owed_is_removed(const struct mqtt_session *s, const struct entry *e)
+{
+    const struct owed_removed *removed = s->owed ? &s->owed->removed : NULL;
+    if (!removed || removed->state != REMOVED_SENDING || e->live != 0 || e->lsn < removed->from_lsn)
+        return false;
+    return e->lsn < removed->upto_lsn ||
+           (vector_has(&removed->last, e->mark) &&
+            e->mark.seq >= vector_seq(&removed->first, e->mark.stream));
+}
+
+void
+mqtt_owed_forget_removed(struct mqtt_owed *owed)
+{
+    vector_fini(&owed->removed.first);
+    vector_fini(&owed->removed.last);
+    owed->removed = (struct owed_removed){0};
+}
+
 void
 mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags)
 {
@@ -157,6 +227,7 @@ mqtt_owed_free(struct mqtt_session *s)
         mem_free(topic);
     map_fini(&owed->by_name);
     vector_fini(&owed->announced);
+    mqtt_owed_forget_removed(owed);
     mem_free(owed);
     s->owed = NULL;
 }

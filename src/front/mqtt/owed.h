@@ -14,6 +14,9 @@
  * way.  So in each topic, either the client has followed the log, or the session has a note, and
  * compares it with the broker's value once no message of the topic waits for a disk.
  *
+ * Retention may remove messages before the client has read them.  Their topics are unknown, so the
+ * session notes their positions, and the client gets those that are still the value of a topic.
+ *
  * The topics are in memory only.  Beyond the limits, and after a move or a restart, the session
  * knows only that it owes something, and the client gets all its retained messages again. */
 #ifndef FRONT_MQTT_OWED_H
@@ -39,6 +42,14 @@ enum owed_scope {
     OWED_REPEATING, /* deliver/retained.h is sending all topics, also the cleared ones */
 };
 
+/* The part of the log that retention has removed before the client read it. */
+struct owed_removed {
+    enum { REMOVED_NONE, REMOVED_NOTED, REMOVED_SENDING } state;
+    uint64_t      from_lsn;    /* the client has had all messages below this lsn */
+    uint64_t      upto_lsn;    /* it has missed the others below this one, */
+    struct vector first, last; /* and these ranges of streams */
+};
+
 /* A session has this struct only while it owes something. */
 struct mqtt_owed {
     enum owed_scope scope;
@@ -48,6 +59,8 @@ struct mqtt_owed {
     uint64_t        last_order; /* no flight with a higher `order` carries one of the messages */
     struct vector   announced;  /* the heads of the peers when the debt began */
     struct mono     began;
+
+    struct owed_removed removed;
 
     /* The other members belong to deliver/winners.c. */
     struct owed_topic *sought; /* the topic whose winner is being read, or NULL */
@@ -65,6 +78,15 @@ enum owed_delivery { SENT_FROM_LOG, SENT_FROM_STORE, SENT_AGAIN };
 void mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_delivery delivery);
 /* Call this for a retained message of the log that changes the value, but is not sent. */
 void mqtt_owed_on_withheld(struct mqtt_session *s, struct str name);
+/* Call this when a client resumes at `lsn`, which is 0 if it resumes by vector. */
+void mqtt_owed_on_resume(struct mqtt_session *s, uint64_t lsn);
+/* Call this for each gap.  The connection has resumed at `from_lsn`, which may be 0. */
+void mqtt_owed_on_gap(struct mqtt_session *s, const struct entry *gap, uint64_t from_lsn);
+/* Returns true if the current pass has to send this value, because retention has removed it. */
+bool mqtt_owed_is_removed(const struct mqtt_session *s, const struct entry *e);
+void mqtt_owed_forget_removed(struct mqtt_owed *owed);
+/* Returns true if an image of the session needs SESSION_OWES_WINNERS. */
+bool mqtt_owed_has_debt(const struct mqtt_session *s);
 /* Call this with the flags of each image that becomes part of the session. */
 void mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags);
 /* Returns a number for the client whose birth or will the message is, or 0 if it is neither. */

@@ -418,4 +418,124 @@ SCENARIO(a_value_of_the_past_passes_a_full_disk)
     expect_within(PATIENCE_MS, is_text(payloads(a), "old new"));
 }
 
+/* Returns a client that has two values, and whose window a third message has closed. */
+static struct actor *
+stall_with_short_retention(void)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "15s");
+    start_cluster(2);
+    struct actor *a = connects(A, "client=cache expiry=3600 receive_maximum=1");
+    subscribes(a, "filter=# qos=1");
+    expect_http(201, A, "POST /topics/same\nHearsay-Retain: 1", "same");
+    accepts(a, "payload=same");
+    expect_http(201, A, RETAIN, "old");
+    accepts(a, "payload=old");
+    expect_http(201, A, "POST /topics/other", "closes");
+    receives(a, "PUBLISH payload=closes");
+    return a;
+}
+
+static void
+change_values_and_await_retention(void)
+{
+    expect_http(201, A, RETAIN, "");
+    expect_http(201, B, "POST /topics/u\nHearsay-Retain: 1", "new");
+    world_run_for(120000);
+    expect_http(201, A, "POST /topics/v?acks=2\nHearsay-Retain: 1", "logged");
+}
+
+static void
+expect_only_changed_values(struct actor *a)
+{
+    accepts(a, "payload=logged");
+    accepts(a, "topic=t payload=");
+    accepts(a, "topic=u payload=new");
+    receives_nothing(a, 3000);
+}
+
+static void
+return_after_retention(uint32_t broker)
+{
+    struct actor *a = stall_with_short_retention();
+    sends(a, "PUBACK");
+    disconnects(a);
+    change_values_and_await_retention();
+    reconnects(a, broker, "present=1");
+    expect_only_changed_values(a);
+}
+
+/* Broken, like the next two, if a client misses a change that retention has removed from the log,
+ * or gets a value again that has not changed. */
+SCENARIO(a_session_that_returns_after_retention_gets_the_changed_values)
+{
+    return_after_retention(A);
+}
+
+SCENARIO(a_session_that_moves_after_retention_gets_the_changed_values)
+{
+    return_after_retention(B);
+}
+
+SCENARIO(a_client_that_retention_overtakes_gets_the_changed_values)
+{
+    struct actor *a = stall_with_short_retention();
+    change_values_and_await_retention();
+    sends(a, "PUBACK");
+    expect_only_changed_values(a);
+}
+
+/* Broken if a clearing that is in no log is lost with its connection, a move or a restart. */
+SCENARIO(the_clearing_for_an_expired_winner_is_sent_again)
+{
+    struct actor *a = write_winners_that_expire();
+    world_run_for(1100);
+    heal();
+    for (uint32_t i = 0; i < 3; i++) {
+        receives(a, "PUBLISH topic=t payload=");
+        world_run_for(1000);
+        disconnects(a);
+        if (i == 1) {
+            stop_broker(B);
+            start_broker(B);
+            await_cluster();
+        }
+        reconnects(a, i == 2 ? A : B, "present=1");
+    }
+    accepts(a, "topic=t payload=");
+    receives_nothing(a, 3000);
+}
+
+/* Broken if the resend does not find a clearing that retention has removed from the log. */
+SCENARIO(a_clearing_that_is_older_than_the_log_is_sent_again)
+{
+    struct actor *a = stall_with_short_retention();
+    change_values_and_await_retention();
+    sends(a, "PUBACK");
+    accepts(a, "payload=logged");
+    receives(a, "PUBLISH topic=t payload=");
+    disconnects(a);
+    reconnects(a, A, "present=1");
+    accepts(a, "topic=t payload= dup=1");
+}
+
+/* Broken if a watch with early=1 goes on with a loser that it got past a full disk. */
+SCENARIO(an_early_watch_does_not_keep_a_loser_that_has_bypassed_the_disk)
+{
+    start_cluster(2);
+    struct actor   *sensor = connects(A, "client=sensor clean");
+    struct request *watch  = http_begin(B, "GET /retained/t?watch=1&early=1", "");
+    disk_set_full(A, true);
+    status_of(http_begin(A, "POST /topics/other", "finds the disk full"));
+    world_run_for(2000);
+    net_delay(B, A, 300);
+    expect_http(201, B, RETAIN "\nHearsay-Lamport: 100000", "win");
+    sends(sensor, "PUBLISH topic=t payload=loser retain");
+    world_run_for(1000);
+    disk_set_full(A, false);
+    expect_within(PATIENCE_MS, is_answered(watch));
+    expect_that(strstr(body_of(watch), "loser"));
+    expect_text(retained(B, "t"), "win");
+}
+
 SCENARIOS_MAIN

@@ -1,6 +1,7 @@
 #include "front/mqtt/cluster/snapshot.h"
 
 #include "front/mqtt/cluster/qos2_dedup.h"
+#include "front/mqtt/owed.h"
 
 struct session_image
 mqtt_snapshot_head(const struct mqtt_session *s)
@@ -19,7 +20,7 @@ mqtt_snapshot_head(const struct mqtt_session *s)
                  (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
                  (mqtt_is_lent(s) ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
                  (s->ownership.has_moved ? SESSION_MOVED : 0u) |
-                 (s->owed ? SESSION_OWES_WINNERS : 0u) |
+                 (mqtt_owed_has_debt(s) ? SESSION_OWES_WINNERS : 0u) |
                  (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u)};
 }
 

@@ -10,21 +10,45 @@
  * other broker dies and the client connects again within that time. */
 #include "front/mqtt/cluster/qos2_dedup.h"
 
+#include "core/types/vector.h"
 #include "front/drain.h"
+#include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/snapshot.h"
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/restart.h"
 #include "front/mqtt/control/takeover.h"
+#include "front/mqtt/owed.h"
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
 #include "front/mqtt/wills/wills.h"
+#include "front/past.h"
 #include "front/releases.h"
+
+/* The store would translate an lsn that retention has passed into the start of the log, which hides
+ * from the other broker what the client has missed.  The session's record still has the position.
+ */
+static void
+replace_removed_lsn(struct mqtt_session *s)
+{
+    struct vector sent = {0};
+    uint64_t      stamp;
+    if (s->resumes_by_vector || s->lsn == 0 || s->lsn >= server_first_lsn(s->server))
+        return;
+    if (mqtt_position_sent(s, &sent, &stamp) && vector_copy(&s->seen, &sent) == ERR_OK) {
+        s->seen_stamp        = stamp;
+        s->resumes_by_vector = true;
+    } else {
+        mqtt_owed_on_resume(s, s->lsn);
+    }
+    vector_fini(&sent);
+}
 
 static void
 pack_with_position(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
 {
+    replace_removed_lsn(s);
     mqtt_session_pack(mqtt, s, reply);
     reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(mqtt->server);
     if (!s->resumes_by_vector)

@@ -79,8 +79,11 @@ mqtt_begin_resend(struct mqtt_conn *m)
     if (m->resend->last > 0 &&
         (m->resend->last >= m->resend_until || s->subscriptions.history_count > 0))
         edit_resend(m)->rewinds = true;
-    bool is_behind = m->resend->last > 0 && (resumes_by_vector || first < resume_lsn);
-    return is_behind ? first : m->resend_until;
+    bool     is_behind = m->resend->last > 0 && (resumes_by_vector || first < resume_lsn);
+    uint64_t lsn       = is_behind ? first : m->resend_until;
+    if (!m->has_trails)
+        mqtt_owed_on_resume(s, lsn);
+    return lsn;
 }
 
 static void
@@ -247,8 +250,11 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     struct mqtt_server *mqtt      = mqtt_server_of(c);
     struct sending      s         = {.entry = e, .match = &mqtt->match};
     bool                is_resend = is_in_resend_range(m, e);
-    if (e->gap_to != 0)
-        return true; /* MQTT cannot report a gap */
+    if (e->gap_to != 0) { /* MQTT cannot report a gap */
+        if (!m->has_trails)
+            mqtt_owed_on_gap(m->session, e, m->resend_until);
+        return !m->session->owed;
+    }
     headers_read(e->headers, &mqtt->text, &s.meta);
     bool is_past  = mqtt_past_match(m->session, e, &s.meta, &mqtt->match);
     bool is_fresh = mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s);

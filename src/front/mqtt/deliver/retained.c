@@ -171,6 +171,15 @@ mqtt_retained_request_skipped(struct mqtt_session *s)
 }
 
 void
+mqtt_retained_request_removed(struct mqtt_session *s)
+{
+    s->retained = new_sender(s);
+    for (uint32_t i = 0; i < s->subscriptions.count; i++)
+        if (!s->subscriptions.at[i]->refuses_retained)
+            subscriptions_set_retained(&s->subscriptions, s->subscriptions.at[i], UPTO_ONLY_PAST);
+}
+
+void
 mqtt_retained_on_arrival(struct mqtt_session *s)
 {
     const struct vector *heads   = server_visible_vector(s->server);
@@ -263,6 +272,8 @@ is_due_in_pass(const struct retained_sender *r, const struct subscription *subsc
 {
     const struct server *server = r->session->server;
     bool is_in_pass = position > subscription->supplied_sent && position <= r->last_supplied;
+    if (position == SUPPLIED_BEFORE && mqtt_owed_is_removed(r->session, e))
+        return true;
     if (e->lsn < subscription->retained_upto)
         return is_in_pass && !(e->live == 0 && mqtt_history_covers(server, subscription, e));
     if (is_in_pass && server_was_relayed(server, e))
@@ -449,6 +460,7 @@ mqtt_retained_begin_resend(struct mqtt_conn *m)
         return;
     struct resend          *resend = LAZY_EDIT(m->resend);
     struct retained_sender *r = resend->retained = new_sender(s);
+    r->sends_cleared                             = true;
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {
         CHECK(buf_add(&r->filters, s->subscriptions.at[i]->filter) == ERR_OK);
         CHECK(buf_add(&r->filters, STR("\0")) == ERR_OK);
@@ -480,7 +492,7 @@ resend_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r)
         const struct entry *e = &r->page->entry[r->next];
         struct flight *copy = bsearch(&(struct flight){.mark = e->mark}, r->sought, r->sought_count,
                                       sizeof *copy, compare_by_mark);
-        if (!copy)
+        if (!copy || str_eq(e->headers, STR(ERASED_RETAINED_HEADERS)))
             r->next++; /* a message may have several flights, so a match does not advance */
         else if (m->quota == 0)
             return false;

@@ -47,6 +47,9 @@ void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
  * arrival of a skipped or supplied message sends that message.  A running pass is not restarted;
  * a further pass follows. */
 void mqtt_retained_request_skipped(struct mqtt_session *s);
+/* Schedules a pass for the values that retention has taken from the client (owed.h).  No other pass
+ * may be pending. */
+void mqtt_retained_request_removed(struct mqtt_session *s);
 /* Schedules the supplied messages for a session from another broker that may have missed them. */
 void mqtt_retained_on_arrival(struct mqtt_session *s);
 

@@ -44,7 +44,10 @@ mqtt_winners_request(struct conn *c, struct mqtt_conn *m)
     struct mqtt_owed    *owed = s->owed;
     if (owed->scope == OWED_REPEATING && !s->retained)
         owed->scope = OWED_LISTED;
-    if (!m->sub || (owed->scope == OWED_LISTED && owed->by_name.count == 0)) {
+    if (owed->removed.state == REMOVED_SENDING && !s->retained)
+        mqtt_owed_forget_removed(owed);
+    if (!m->sub || (owed->scope == OWED_LISTED && owed->by_name.count == 0 &&
+                    owed->removed.state == REMOVED_NONE)) {
         mqtt_owed_free(s);
         mqtt_save_later(s);
         return;
@@ -58,7 +61,14 @@ mqtt_winners_request(struct conn *c, struct mqtt_conn *m)
         owed->scope = OWED_ALL;
     if (owed->scope == OWED_ALL && !is_ahead) {
         owed->scope = OWED_REPEATING;
+        mqtt_owed_forget_removed(owed);
         mqtt_retained_repeat(s, &(struct vector){0});
+        return;
+    }
+    if (owed->removed.state == REMOVED_NOTED && !is_ahead) {
+        owed->removed.state = REMOVED_SENDING;
+        mqtt_retained_request_removed(s);
+        conn_again(c);
         return;
     }
     struct list *topics = list_is_empty(&owed->outranked) ? &owed->doubted : &owed->outranked;
