@@ -129,15 +129,14 @@ ask_for_readings(struct influx_run *r, struct series_query *q)
 static bool
 begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input input)
 {
-    bool probes_log = input == INPUT_MQTT && (stage == STAGE_NEWEST || stage == STAGE_PROBE);
-    r->stage        = stage;
-    r->input        = input;
+    r->stage = stage;
+    r->input = input;
     if (!r->filter[input].p || !influx_charge(r, STEPS_A_READ))
         return false;
     struct series_query q = {r->filter[input], .range = SPAN_ALL, .rules = r->query->request.rules,
                              .need = NEEDS_NAMES};
     q.grid                = fetch_grid(r);
-    q.probe = !probes_log ? PROBE_NONE : stage == STAGE_NEWEST ? PROBE_NEWEST : PROBE_LOG;
+    q.probe               = stage == STAGE_PROBE ? r->probe : PROBE_NONE;
     fold_connect(r);
     if (stage > STAGE_PLAN)
         ask_for_readings(r, &q);
@@ -154,8 +153,8 @@ static void
 end_read(struct influx_run *r)
 {
     influx_hold_memory(r); /* the source may have stopped for lack of room */
-    if (r->stage == STAGE_NEWEST && r->source->renames && r->query->request.rules)
-        r->found_count = 0; /* the statistics may have a later reading under an old name */
+    if (planner_trusts_probe(&r->source->query, r->source->renames) && has_probed_enough(r))
+        r->stage = STAGE_WRITE;
     if (r->source->query.need == NEEDS_NAMES) { /* the next stage judges topics in another way */
         map_fini(&r->verdicts);
         map_init(&r->verdicts);
@@ -203,31 +202,38 @@ continue_plan(struct influx_run *r)
         r->query->run = r->parent;
 }
 
+/* Returns false if the planner has no further probe of the log. */
+static bool
+begin_next_probe(struct influx_run *r)
+{
+    r->probe = planner_probe_end(r->query->request.rules, r->filter[INPUT_MQTT], r->has_aggregates,
+                                 r->probe);
+    if (r->probe != PROBE_NONE && r->stage == STAGE_PROBE)
+        fold_clear(r);
+    return r->probe != PROBE_NONE && begin_read(r, STAGE_PROBE, INPUT_MQTT);
+}
+
 /* A probe of the log cannot know when it has seen all groups, so it needs a statement with one. */
 static bool
 start_reading(struct influx_run *r)
 {
-    const struct reading_rules *rules = r->query->request.rules;
-    const struct str            mqtt  = r->filter[INPUT_MQTT];
+    const struct str mqtt = r->filter[INPUT_MQTT], written = r->filter[INPUT_WRITTEN];
     r->times_ns = r->parent ? span_common(r->own_ns, find_read_ns(r->parent)) : r->own_ns;
     if (r->grid.step_ms > 0 && r->times_ns.until == INT64_MAX)
         r->times_ns.until = influx_ns_of(r->query->request.now.ms + 1) - 1;
     portions_begin(r);
     r->window     = SPAN_ALL;
+    r->probe      = PROBE_NONE;
     r->read_count = r->reach = 0;
     r->stage                 = r->field_count > 0 ? STAGE_READ : STAGE_WRITE;
-    if (r->field_count == 0 || r->child_count > 0 || (mqtt.p && r->filter[INPUT_WRITTEN].p))
+    if (r->field_count == 0 || r->child_count > 0 || (mqtt.p && written.p))
         return false;
     if (!mqtt.p)
-        return rules && is_lone_extreme(r) && !condition_has_fields(r) && !r->call->uses_rows &&
+        return written.p && planner_expects_rows(r->query->request.rules, written) &&
+               is_lone_extreme(r) && !condition_has_fields(r) && !r->call->uses_rows &&
                begin_read(r, STAGE_PROBE, INPUT_WRITTEN);
-    bool is_one_topic = filter_is_literal(mqtt);
-    bool is_counted   = rules && (!is_one_topic || reading_rules_find(rules, mqtt).is_counted);
-    if (is_counted || (!is_one_topic && !r->is_one_mqtt_group) ||
-        (kept_rows_needed(r) == 0 && !plan_has_only(r, FUNCTION_LAST)))
-        return false;
-    return begin_read(r, r->has_aggregates && is_one_topic ? STAGE_NEWEST : STAGE_PROBE,
-                      INPUT_MQTT);
+    return (filter_is_literal(mqtt) || r->is_one_mqtt_group) &&
+           (kept_rows_needed(r) > 0 || plan_has_only(r, FUNCTION_LAST)) && begin_next_probe(r);
 }
 
 static void
@@ -301,14 +307,9 @@ fetch_advance(struct influx_run *r)
         break;
     case STAGE_START:
         return start_reading(r);
-    case STAGE_NEWEST:
-        if (has_probed_enough(r)) {
-            r->stage = STAGE_WRITE;
-            break;
-        }
-        fold_clear(r);
-        return begin_read(r, STAGE_PROBE, INPUT_MQTT);
     case STAGE_PROBE:
+        if (r->input == INPUT_MQTT && begin_next_probe(r))
+            return true;
         end_probe(r);
         break;
     case STAGE_READ:

@@ -257,7 +257,6 @@ enum influx_stage {
     STAGE_MQTT_NAMES,    /* does the same for MQTT topics, if the plan depends on them */
     STAGE_PLAN,          /* of the subqueries, and then of the statement */
     STAGE_START,         /* a subquery comes back here each time that its parent reads it */
-    STAGE_NEWEST,        /* looks for last() among the newest messages */
     STAGE_PROBE,         /* finds out which part of the range the statement needs */
     STAGE_READ,          /* once for each input and reach */
     STAGE_METERS,        /* the reads of increase() and average() */
@@ -290,6 +289,7 @@ struct influx_run {
     struct influx_run       *parent, *child[INFLUX_SUBQUERIES_MAX];
     uint32_t                 child_count;
     enum influx_stage        stage;
+    enum log_probe           probe;
 
     /* sources.c */
     struct influx_names series[INPUT_SUBQUERY],

@@ -1,8 +1,8 @@
 #include "history/series/planner.h"
 
 #include "base/mem.h"
+#include "core/topics/filter.h"
 #include "core/types/vector.h"
-#include "history/decode/influx_topic.h"
 
 void
 planner_reset(struct planner *p)
@@ -73,7 +73,7 @@ planner_judge(const struct planner *p, const struct claim *claim, const struct e
         return SAMPLE_UNKEPT;
     if (!was_counted(p, claim, e, ms))
         return SAMPLE_UNCOUNTED;
-    bool is_unread = p->lacks_texts && p->pass == PASS_UNKEPT && span_has(p->times, ms) &&
+    bool is_unread = p->lacks_texts && p->pass <= PASS_UNKEPT && span_has(p->times, ms) &&
                      !ids_meet(&p->decoded, id_range_of(e->mark));
     return is_unread || span_has(claim->missing, ms) ? SAMPLE_MISSING : SAMPLE_GIVEN;
 }
@@ -90,34 +90,38 @@ widen(struct span times)
 
 /* A reading may come long after its time, and a written point also long before it. */
 static struct span
-widen_fully(const struct planner *p, struct span times)
+widen_fully(bool has_points, struct span times)
 {
-    bool is_written = influx_topic_has_prefix(p->query->filter);
     return span_is_empty(times)
                ? times
-               : (struct span){is_written ? -FAR_MS : times.from - READING_AHEAD_MS, FAR_MS};
+               : (struct span){has_points ? -FAR_MS : times.from - READING_AHEAD_MS, FAR_MS};
 }
 
 struct span
-planner_next_pass(struct planner *p)
+planner_next_pass(struct planner *p, bool has_points)
 {
-    const struct span old = {-FAR_MS, p->claims.count > 0 ? p->kept_from_ms : -FAR_MS};
-    const struct span lost =
-        span_hull(span_hull(p->missing, p->dropped), p->lacks_texts ? p->times : SPAN_NONE);
-    const struct span unkept = span_hull(widen(span_common(p->times, old)), widen_fully(p, lost));
-    if (p->pass < PASS_UNKEPT && !span_is_empty(unkept) && p->query->need != NEEDS_NAMES) {
+    const struct span old  = {-FAR_MS, p->kept_from_ms};
+    const struct span gone = span_hull(p->missing, p->dropped);
+    const struct span lost = span_hull(gone, p->lacks_texts ? p->times : SPAN_NONE);
+    const struct span unkept =
+        span_hull(widen(span_common(p->times, old)), widen_fully(has_points, lost));
+    if (p->pass < PASS_IMPORTS && !span_is_empty(gone) && p->query->need != NEEDS_NAMES) {
+        p->pass = PASS_IMPORTS;
+        return SPAN_ALL;
+    }
+    if (p->pass < PASS_UNKEPT && p->claims.count > 0 && !span_is_empty(unkept) &&
+        p->query->need != NEEDS_NAMES) {
         p->pass = PASS_UNKEPT;
         return unkept;
     }
     if (p->pass < PASS_OTHER_TOPICS && p->cursor.count > 0 && !p->has_all_topics) {
         p->pass = PASS_OTHER_TOPICS;
-        return influx_topic_has_prefix(p->query->filter)
-                   ? SPAN_ALL
-                   : span_hull(widen(p->times), widen_fully(p, p->dropped));
+        return has_points ? SPAN_ALL
+                          : span_hull(widen(p->times), widen_fully(has_points, p->dropped));
     }
     p->pass = PASS_NEWER;
     /* For figures, any of these messages may have the last reading before the range. */
-    return p->query->need == NEEDS_FIGURES ? SPAN_ALL : widen_fully(p, p->times);
+    return p->query->need == NEEDS_FIGURES ? SPAN_ALL : widen_fully(has_points, p->times);
 }
 
 bool
@@ -127,8 +131,39 @@ planner_wants_topic(const struct planner *p, struct str topic)
            (planner_find_claim(p, topic) != NULL) == (p->pass == PASS_UNKEPT);
 }
 
+/* ---- probes ---- */
+
 bool
-planner_wants_imports(const struct planner *p)
+planner_expects_rows(const struct reading_rules *rules, struct str filter)
 {
-    return p->pass == PASS_UNKEPT && !span_is_empty(span_hull(p->missing, p->dropped));
+    return rules && (!filter_is_literal(filter) || reading_rules_find(rules, filter).is_counted);
+}
+
+enum log_probe
+planner_probe_end(const struct reading_rules *rules, struct str filter, bool needs_only_last,
+                  enum log_probe done)
+{
+    if (done == PROBE_LOG || planner_expects_rows(rules, filter))
+        return PROBE_NONE;
+    return done == PROBE_NONE && needs_only_last && filter_is_literal(filter) ? PROBE_NEWEST
+                                                                              : PROBE_LOG;
+}
+
+/* The newest messages reveal the topics without statistics that are silent in the range. */
+enum log_probe
+planner_probe_start(const struct series_query *q, enum log_probe done)
+{
+    if (done != PROBE_NONE)
+        return done == PROBE_NEWEST ? PROBE_LOG : PROBE_NONE;
+    bool has_uncounted = !q->rules || q->filter.p[0] == '$';
+    for (uint32_t i = 0; !has_uncounted && i < q->rules->count; i++)
+        has_uncounted = !q->rules->at[i].is_counted;
+    return has_uncounted && !filter_is_literal(q->filter) ? PROBE_NEWEST : PROBE_LOG;
+}
+
+/* The statistics may have a later reading under an old name. */
+bool
+planner_trusts_probe(const struct series_query *q, bool is_renamed)
+{
+    return q->probe == PROBE_NEWEST && !(is_renamed && q->rules);
 }

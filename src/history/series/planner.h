@@ -1,6 +1,6 @@
 /* planner.h - decides which readings of a query come from the statistics, and which from the log.
  *
- * The statistics come first, and *claim* the topics that they answer for.  Up to three *passes*
+ * The statistics come first, and *claim* the topics that they answer for.  Up to four *passes*
  * over the log follow, and usually find nothing.
  *
  * The statistics go on counting while a query runs.  So the query leaves a *milestone* whenever
@@ -32,8 +32,9 @@ struct milestone {
 
 enum log_pass {
     PASS_NONE,
+    PASS_IMPORTS,      /* imported points that the blocks lack */
     PASS_UNKEPT,       /* claimed topics: readings that are too old, or that the blocks lack */
-    PASS_OTHER_TOPICS, /* like the pass before, it gets the messages that the cursor covers */
+    PASS_OTHER_TOPICS, /* like the passes before, it gets the messages that the cursor covers */
     PASS_NEWER,        /* all topics, beyond the cursor */
 };
 
@@ -69,14 +70,25 @@ struct claim *planner_claim(struct planner *p, struct str topic, int64_t id);
 struct claim *planner_find_claim(const struct planner *p, struct str topic);
 void          planner_note_missing(struct planner *p, struct claim *claim, struct span times);
 /* Moves on to the next pass that is needed, and returns the times of the messages that it has to
- * see.  The last one is PASS_NEWER. */
-struct span planner_next_pass(struct planner *p);
+ * see.  The last one is PASS_NEWER.  `has_points`: the query may meet written points. */
+struct span planner_next_pass(struct planner *p, bool has_points);
 bool        planner_wants_topic(const struct planner *p, struct str topic);
-bool        planner_wants_imports(const struct planner *p);
 /* `claim` may be NULL.  `ms` is the time of a sample in the message. */
 enum sample_verdict planner_judge(const struct planner *p, const struct claim *claim,
                                   const struct entry *e, int64_t ms);
 /* Frees the memory, and leaves everything to the log again. */
 void planner_reset(struct planner *p);
+
+/* ---- probes, which search the log for what the statistics find by themselves ---- */
+
+/* Returns true if the statistics may have topics of the filter.  `rules` may be NULL. */
+bool planner_expects_rows(const struct reading_rules *rules, struct str filter);
+/* These two return the probe that follows `done`, beginning and ending with PROBE_NONE.  They look
+ * for one end of a range, and for the last reading of each series before a range. */
+enum log_probe planner_probe_end(const struct reading_rules *rules, struct str filter,
+                                 bool needs_only_last, enum log_probe done);
+enum log_probe planner_probe_start(const struct series_query *q, enum log_probe done);
+/* Returns true if no further read can improve on what the query's probe has found. */
+bool planner_trusts_probe(const struct series_query *q, bool is_renamed);
 
 #endif

@@ -52,6 +52,9 @@ reading_kind_bit(const struct reading *r)
                                                                               : 1u << r->kind;
 }
 
+/* A probe sees only the log, or only the newest message of each topic.  planner.h chooses it. */
+enum log_probe { PROBE_NONE, PROBE_LOG, PROBE_NEWEST };
+
 /* A query never changes while it runs, and borrows all that it points to. */
 struct series_query {
     struct str        filter;
@@ -67,8 +70,7 @@ struct series_query {
     unsigned              single_kinds; /* readings of these kinds have to come as samples */
     bool                  shows_ns;     /* with NEEDS_LAST: the fold needs summary.last_ns */
     bool                  is_backward;  /* the newest readings should come first */
-    /* A probe sees only the log, or only the newest message of each topic. */
-    enum { PROBE_NONE, PROBE_LOG, PROBE_NEWEST } probe;
+    enum log_probe        probe;
 };
 
 /* Returns the milliseconds whose readings the fold takes. */

@@ -25,6 +25,8 @@ struct series_read {
     const void *shown_ctx;
 
     /* These belong to a read that uses the statistics. */
+    const struct str        *literal; /* as the walk had them before the passes */
+    uint32_t                 literal_count;
     struct statistics_query *query;
     struct pass_topics      *pass_topics;
 };
@@ -68,14 +70,14 @@ choose_renames(struct series_read *r, const struct conn *c)
 
 /* A written point may have any time, whenever its message came. */
 static bool
-has_renamed_points(const struct series_read *r)
+has_points(const struct series_read *r)
 {
     for (uint32_t i = 0; r->renames && i < r->renames->all->count; i++) {
         const struct str old = r->renames->all->at[i].from.topic;
         if (influx_topic_has_prefix(old) && is_wanted(r, old))
             return true;
     }
-    return false;
+    return influx_topic_has_prefix(r->source->query.filter);
 }
 
 static void *
@@ -92,7 +94,9 @@ open_read(void *source, const struct conn *c, const struct filters *asked, struc
     r->source->allows = walk->read.want = is_wanted;
     r->source->allows_ctx = walk->read.want_ctx = r;
     choose_renames(r, c);
-    if (has_renamed_points(r)) {
+    r->literal       = walk->read.literal;
+    r->literal_count = walk->read.literal_count;
+    if (has_points(r)) {
         walk->since = RANGE_NO_SINCE;
         walk->until = RANGE_NO_UNTIL;
     }
@@ -131,13 +135,15 @@ start_slice(void *state, struct background_work *work)
     return true;
 }
 
+static const struct str imports = {(const uint8_t *)POINTS_TOPIC, sizeof POINTS_TOPIC - 1};
+
 static bool
 is_wanted_in_pass(const void *ctx, struct str topic)
 {
     const struct series_read *r = ((const struct pass_topics *)ctx)->read;
     const struct planner     *p = &r->source->planner;
-    return (is_wanted(r, topic) && planner_wants_topic(p, topic)) ||
-           (planner_wants_imports(p) && str_eq(topic, STR(POINTS_TOPIC)));
+    return p->pass == PASS_IMPORTS ? str_eq(topic, imports)
+                                   : is_wanted(r, topic) && planner_wants_topic(p, topic);
 }
 
 static bool
@@ -146,7 +152,7 @@ begin_pass(void *state)
     struct series_read *r     = state;
     struct planner     *p     = &r->source->planner;
     struct store_walk  *w     = r->walk;
-    const struct span   times = planner_next_pass(p);
+    const struct span   times = planner_next_pass(p, has_points(r));
     blob_drop(r->pass_topics);
     r->pass_topics      = blob_new(sizeof *r->pass_topics);
     *r->pass_topics     = (struct pass_topics){r};
@@ -155,10 +161,10 @@ begin_pass(void *state)
     w->since.ms         = times.from;
     w->until.ms         = times.until;
     w->upto             = p->pass == PASS_NEWER ? NULL : &p->cursor;
-    w->expects_no_topic = p->pass == PASS_OTHER_TOPICS;
-    w->low = w->high = 0;
-    if (planner_wants_imports(p))
-        w->read.literal = NULL;
+    w->expects_no_topic = p->pass == PASS_IMPORTS || p->pass == PASS_OTHER_TOPICS;
+    w->low = w->high      = 0;
+    w->read.literal       = p->pass == PASS_IMPORTS ? &imports : r->literal;
+    w->read.literal_count = p->pass == PASS_IMPORTS ? 1 : r->literal_count;
     CHECK(vector_copy(&w->read.have, w->upto ? &(struct vector){0} : &p->cursor) == ERR_OK);
     return p->pass != PASS_NEWER;
 }

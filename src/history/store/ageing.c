@@ -307,7 +307,8 @@ ageing_limit_blocks(struct statistics *st)
     TOPICS_EACH (t, st)
         while (t->block_bytes > level && st->block_bytes > goal &&
                blocks_drop_oldest(st, t, time_min(t->block_bytes - level, st->block_bytes - goal)))
-            continue;
+            st->state.cut_until_ms =
+                time_max(st->state.cut_until_ms, (t->first_block_day + 1) * DAY_MS);
     keeper_measure(st);
     st->forecast_hour = 0; /* a flood may have begun within this hour */
     if (st->file_bytes <= limit || st->block_bytes <= 0)
@@ -358,14 +359,6 @@ ageing_has_no_room(const struct statistics *st)
     int64_t limit    = find_blocks_limit(st);
     bool    was_full = st->blocks_warning_at_ms > 0 || st->size_warning_at_ms > 0;
     return limit > 0 && st->row_bytes + (was_full ? estimate_day_of_rows(st) : 0) >= limit;
-}
-
-bool
-ageing_is_near_limit(const struct statistics *st)
-{
-    int64_t limit = find_blocks_limit(st);
-    return st->blocks_warning_at_ms > 0 ||
-           (limit > 0 && st->file_bytes > limit - limit / 8 - BLOCK_BYTES_MAX);
 }
 
 uint64_t

@@ -7,6 +7,7 @@
 #include "core/types/page.h"
 #include "core/types/types_erased.h"
 #include "core/types/vector.h"
+#include "history/store/points.h"
 
 enum {
     LOG_PAGE_BYTES = 256 << 10,
@@ -184,6 +185,19 @@ follow_reread(struct statistics *st, int64_t until_ms)
     st->change_count++;
 }
 
+/* A reading may be much older than its message. */
+static bool
+has_old_reading(struct statistics *st, const struct entry *e)
+{
+    const struct span old = {-FAR_MS, st->state.reread_until_ms};
+    if (e->wall.ms < old.until || span_is_empty(old) || !span_has(SPAN_ALL, e->wall.ms))
+        return e->wall.ms < old.until;
+    if (str_eq(e->topic, STR(POINTS_TOPIC)))
+        return points_meet(e, st->coder, old);
+    const struct reading_rule rule = reading_rules_find(st->settings.rules, e->topic);
+    return rule.is_counted && decode_message(&st->decoder, e, &rule).ms < old.until;
+}
+
 /* A pause begins with a whole row, so its first messages may have been counted. */
 static void
 reread_message(struct statistics *st, const struct batch *b, uint64_t index)
@@ -198,7 +212,7 @@ reread_message(struct statistics *st, const struct batch *b, uint64_t index)
         return;
     struct kept_topic *t            = catalog_topic(st, e.topic);
     bool               was_left_out = t ? repair_is_paused(t, e.wall.ms) : st->state.seeks_topics;
-    if (!is_lacking && !was_left_out && e.wall.ms >= st->state.reread_until_ms)
+    if (!is_lacking && !was_left_out && !has_old_reading(st, &e))
         return;
     bool is_uncounted = t && was_left_out && repair_is_paused(t, e.wall.ms - STEP_MS);
     count_message(st, &e, is_uncounted ? SAMPLE_FETCHED : SAMPLE_REREAD);

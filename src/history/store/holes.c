@@ -92,14 +92,15 @@ holes_add_damaged(struct statistics *st, struct span times)
     st->state.damaged_until_ms = times.until;
 }
 
-/* These ids are not lacking, so the log decodes none of the newer messages again.  An id may be
- * that of an import, so it does not tell the time of its readings. */
+/* These ids are not lacking, so the log supplies none of the newer readings again.  An id may be
+ * that of an import, so it does not tell the time of its readings.  Blocks that had no room are
+ * rebuilt as well, or a replaced point could come back without its replacement. */
 void
 holes_add_older(struct statistics *st, int64_t until_ms)
 {
     ids_unite(&st->hole, &st->seen);
     exchange_reset(st);
-    follow_reread(st, until_ms);
+    follow_reread(st, time_max(until_ms, st->state.cut_until_ms));
 }
 
 void

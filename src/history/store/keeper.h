@@ -139,6 +139,7 @@ struct stale {
     X(kept_from_ms)  /* no older reading counts; the start of a day */                             \
     X(steps_from_ms) /* no older reading gets a step; the start of an hour */                      \
     X(closed_until_ms)                                                                             \
+    X(cut_until_ms) /* blocks before this time may have gone for lack of room */                   \
     X(hole_from_ms)                                                                                \
     X(hole_until_ms)                                                                               \
     X(unsent_from_ms) /* the times of imported rows that no peer has fetched yet */                \
@@ -157,7 +158,7 @@ struct stale {
     X(damaged_until_ms)                                                                            \
     X(is_refilling)                                                                                \
     X(is_rereading)                                                                                \
-    X(reread_until_ms) /* rereading takes all messages before this time */                         \
+    X(reread_until_ms) /* rereading takes all readings before this time */                         \
     X(predates_zones)  /* 1: version 0.3.0 has made the rows, and knew no `time-zone` */           \
     X(seeks_topics)    /* 1: it also takes those of unknown topics */
 #define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
@@ -645,11 +646,9 @@ bool ageing_work(struct statistics *st);
 /* Removes some blocks if the file is too large.  Returns false if it is not, or has no blocks. */
 bool ageing_limit_blocks(struct statistics *st);
 /* The first measures what the second needs for statistics_status.readings_days. */
-void     ageing_forecast(struct statistics *st);
-uint64_t ageing_readings_days(const struct statistics *st);
-bool     ageing_has_no_room(const struct statistics *st);
-/* Returns true if blocks may have gone early for lack of room. */
-bool               ageing_is_near_limit(const struct statistics *st);
+void               ageing_forecast(struct statistics *st);
+uint64_t           ageing_readings_days(const struct statistics *st);
+bool               ageing_has_no_room(const struct statistics *st);
 enum readings_room ageing_find_room(const struct statistics *st);
 
 /* ---- applied.c ---- */

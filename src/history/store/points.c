@@ -41,6 +41,21 @@ points_check_page(struct str bytes, struct points_page *page)
     return is_valid && bytes.n == 0;
 }
 
+bool
+points_meet(const struct entry *e, struct block_coder *coder, struct span times)
+{
+    struct samples none  = {0};
+    struct str     rest  = e->body, block;
+    bool           meets = false;
+    for (int i = 0; !meets && i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block); i++) {
+        struct span own = SPAN_NONE;
+        meets = block_decode_part(coder, block, (struct field_choice){0}, &own, &none) == ERR_OK &&
+                span_meets(own, times);
+    }
+    samples_fini(&none);
+    return meets;
+}
+
 /* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
  * behind, so the point gets a later time for its message. */
 bool

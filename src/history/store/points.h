@@ -20,6 +20,9 @@ struct points_page {
 /* Decodes all blocks.  Returns false if the page is malformed, or exceeds a limit. */
 bool points_check_page(struct str bytes, struct points_page *page);
 
+/* Returns true if the message of an import may have points in these times. */
+bool points_meet(const struct entry *e, struct block_coder *coder, struct span times);
+
 /* Reads the message of an import.  Zero it, and set the first group of members. */
 struct points_reader {
     const struct entry *message;

@@ -102,8 +102,9 @@ begin_query(struct statistics_query *q, struct statistics *st)
     CHECK(vector_copy(&p->cursor, &st->cursor) == ERR_OK);
     ids_unite(&p->decoded, &st->seen);
     ids_subtract(&p->decoded, &st->lacking);
-    if (q->source->round != ROUND_SECOND && (state->is_rereading || ageing_is_near_limit(st))) {
-        p->gaps = (struct span){state->is_rereading ? -FAR_MS : st->blocks_from_ms, FAR_MS};
+    if (q->source->round != ROUND_SECOND) {
+        p->gaps =
+            state->is_rereading ? SPAN_ALL : (struct span){st->blocks_from_ms, state->cut_until_ms};
         p->lacks_texts =
             state->is_rereading && st->lacking.count > 0 && asked->need == NEEDS_MESSAGES;
     }

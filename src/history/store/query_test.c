@@ -14,7 +14,7 @@ struct query_fixture {
     struct site   site;
     struct prng   dice;
     struct entry *log;
-    uint64_t      count;
+    uint64_t      count, read_count; /* the latter: of the messages that the last chart covers */
     struct arena  texts;
 };
 
@@ -87,12 +87,13 @@ read_chart(struct query_fixture *f, const struct series_query *query, struct cha
         statistics_query_free(q);
         assert_true(!between || p->claims.count >= (filter_is_literal(query->filter) ? 1 : 3));
         while (p->pass != PASS_NEWER) {
-            const struct span times = planner_next_pass(p);
-            for (const struct entry *e = f->log; e < f->log + f->count; e++)
+            const struct span times = planner_next_pass(p, query->filter.p[0] == '$');
+            f->read_count           = p->pass == PASS_IMPORTS ? 0 : f->count;
+            for (const struct entry *e = f->log; e < f->log + f->read_count; e++)
                 if (vector_has(&p->cursor, e->mark) != (p->pass == PASS_NEWER) &&
                     filter_match(query->filter, e->topic) && span_has(times, e->wall.ms) &&
-                    planner_wants_topic(p, e->topic))
-                    assert_true(source_add(s, e));
+                    planner_wants_topic(p, e->topic) && !source_add(s, e))
+                    f->read_count = e->lsn - 1;
         }
     } while (source_begin_second_round(s));
     while (!source_finish(s))
@@ -308,6 +309,33 @@ a_point_of_the_log_replaces_one_of_the_blocks(void **state)
     close_fixture(&f);
 }
 
+static void
+rewrite_point(struct query_fixture *f, int slice)
+{
+    write_points(f, 1, 1, &slice);
+}
+
+/* Broken if the cursor of a chart covers a point that came too late for its second round. */
+static void
+a_read_ends_before_the_first_point_that_it_lacks(void **state)
+{
+    struct query_fixture f     = {.log = mem_new(MESSAGES_MAX * sizeof *f.log)};
+    struct chart         chart = {0};
+    char                 body[20];
+    (void)state;
+    site_open(&f.site, 400);
+    rewrite_point(&f, 0);
+    count_log(&f);
+    struct series_query query = {WRITTEN, &STR("v"), 1, .range = SPAN_ALL, .grid.step_ms = FAR_MS};
+    query.rules               = f.site.settings.rules;
+    read_chart(&f, &query, &chart, rewrite_point);
+    assert_in_range(f.read_count, 2, f.count - 1);
+    snprintf(body, sizeof body, "{\"v\":%d}", (int)chart.topic->field->at->values.sum);
+    assert_true(str_eq(f.log[f.read_count - 1].body, str_of(body)));
+    chart_clear(&chart);
+    close_fixture(&f);
+}
+
 int
 main(void)
 {
@@ -317,6 +345,7 @@ main(void)
         cmocka_unit_test(the_log_stands_in_for_blocks_that_are_not_built_yet),
         cmocka_unit_test(a_deletion_shows_before_its_repair),
         cmocka_unit_test(a_point_of_the_log_replaces_one_of_the_blocks),
+        cmocka_unit_test(a_read_ends_before_the_first_point_that_it_lacks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,26 +15,26 @@ add_sample(void *figures, const struct feed *feed, const struct sample *s,
 {
     struct series_figures *f     = figures;
     const struct str       topic = feed->leg.to;
-    if (f->read != FIGURES_WINDOW && (s->is_point || !series_figures_wants_topic(f, topic)))
+    if (f->probe != PROBE_NONE && (s->is_point || !series_figures_wants_topic(f, topic)))
         return;
     for (uint32_t i = 0; i < f->query.field_count; i++) {
         const struct reading *r = readings[i];
         struct course        *c = courses_find(&f->courses, topic, i);
-        f->may_lack_series |= f->read == FIGURES_NEWEST && !r && !c;
+        f->may_lack_series |= f->probe == PROBE_NEWEST && !r && !c;
         if (!r)
             continue;
         if (!c) {
             c = courses_open(&f->courses, topic, i);
-            f->lacking_count += f->read == FIGURES_EARLIER;
+            f->lacking_count += f->probe == PROBE_LOG;
         }
-        if ((f->read == FIGURES_EARLIER && c->has_start) ||
-            (f->read == FIGURES_NEWEST &&
+        if ((f->probe == PROBE_LOG && c->has_start) ||
+            (f->probe == PROBE_NEWEST &&
              (feed->renames || s->ms >= courses_window(&f->courses).from)))
             continue;
         f->courses.device = feed_find_effect(feed, r->field).device;
         course_add_reading(&f->courses, c, s->ms, reading_is_number(r) ? reading_number(r) : NAN);
         c->has_start |= s->is_point;
-        f->lacking_count -= f->read == FIGURES_EARLIER && c->has_start;
+        f->lacking_count -= f->probe == PROBE_LOG && c->has_start;
     }
     f->fold.is_stopped |= courses_are_full(&f->courses);
     source_take_room(f->source, 0);
@@ -75,34 +75,12 @@ series_figures_free(struct series_figures *f)
 /* ---- reading ---- */
 
 static bool
-is_counted(const struct series_figures *f, struct str topic)
+lacks_a_start(struct series_figures *f)
 {
-    return f->query.rules && reading_rules_find(f->query.rules, topic).is_counted;
-}
-
-static bool
-may_match_uncounted(const struct series_figures *f, struct str filter)
-{
-    if (filter_is_literal(filter))
-        return !is_counted(f, filter);
-    bool has_exception = !f->query.rules || filter.p[0] == '$';
-    for (uint32_t i = 0; i < f->rules->count; i++)
-        has_exception |= !f->rules->at[i].is_counted;
-    return has_exception;
-}
-
-static bool
-is_read_needed(struct series_figures *f, struct str filter)
-{
-    size_t at = 0;
-    if (f->fold.is_stopped || span_is_empty(courses_window(&f->courses)))
-        return false;
-    if (f->read == FIGURES_WINDOW)
-        return true;
-    if (f->read == FIGURES_NEWEST)
-        return !filter_is_literal(filter) && may_match_uncounted(f, filter);
+    const struct str filter = f->query.filter;
+    size_t           at     = 0;
     for (uint32_t i = 0; i < f->query.field_count; i++)
-        if (filter_is_literal(filter) && !is_counted(f, filter))
+        if (filter_is_literal(filter) && !planner_expects_rows(f->query.rules, filter))
             (void)courses_open(&f->courses, filter, i);
     for (const struct course *c; (c = map_next(&f->courses.all, &at));)
         f->lacking_count += !c->has_start;
@@ -113,31 +91,30 @@ bool
 series_figures_plan_read(struct series_figures *f)
 {
     struct series_query q = f->query;
-    do
-        f->read++;
-    while (f->read < FIGURES_DONE && !is_read_needed(f, q.filter));
-    q.range       = courses_window(&f->courses);
-    q.is_backward = f->courses.is_backward = f->read == FIGURES_EARLIER;
-    if (f->read != FIGURES_WINDOW) {
+    q.probe = f->probe = f->source ? planner_probe_start(&q, f->probe) : PROBE_NONE;
+    q.range            = courses_window(&f->courses);
+    bool is_needed =
+        !f->fold.is_stopped && !span_is_empty(q.range) &&
+        (q.probe == PROBE_LOG ? lacks_a_start(f) : q.probe == PROBE_NEWEST || !f->source);
+    q.is_backward = f->courses.is_backward = is_needed && q.probe == PROBE_LOG;
+    if (q.probe != PROBE_NONE)
         q.range = (struct span){-FAR_MS, q.is_backward ? q.range.from : FAR_MS};
-        q.probe = q.is_backward ? PROBE_LOG : PROBE_NEWEST;
-    }
     source_free(f->source);
-    f->source = f->read < FIGURES_DONE ? source_new(&q, &f->fold) : NULL;
-    return f->source != NULL;
+    f->source = is_needed ? source_new(&q, &f->fold) : NULL;
+    return is_needed;
 }
 
 bool
 series_figures_wants_topic(const struct series_figures *f, struct str topic)
 {
-    if (f->read != FIGURES_EARLIER)
-        return f->read != FIGURES_NEWEST || !is_counted(f, topic);
+    if (f->probe != PROBE_LOG)
+        return f->probe != PROBE_NEWEST || !planner_expects_rows(f->query.rules, topic);
     for (uint32_t i = 0; i < f->query.field_count; i++) {
         const struct course *c = courses_find(&f->courses, topic, i);
         if (c &&
             (!c->has_start || f->source->renames)) /* a reading must not go back to its old name */
             return true;
-        if (!c && f->may_lack_series && !is_counted(f, topic))
+        if (!c && f->may_lack_series && !planner_expects_rows(f->query.rules, topic))
             return true;
     }
     return false;
@@ -147,7 +124,7 @@ bool
 series_figures_visit(struct series_figures *f, const struct entry *e)
 {
     return source_add(f->source, e) &&
-           (f->read != FIGURES_EARLIER || f->lacking_count > 0 || f->may_lack_series);
+           (f->probe != PROBE_LOG || f->lacking_count > 0 || f->may_lack_series);
 }
 
 /* ---- folding ---- */

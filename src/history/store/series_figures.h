@@ -2,21 +2,13 @@
  * and behind increase() and average() of InfluxQL.
  *
  * The figures (history/series/course.h) need readings beyond the range, so they have reads of their
- * own, which follow that of the points.  The statistics find the last reading before the range
- * themselves.  For other topics, two further reads look for it in the log. */
+ * own, which follow that of the points.  The planner's probes then look for the last reading
+ * before the range, for each series that still lacks it. */
 #ifndef HISTORY_STORE_SERIES_FIGURES_H
 #define HISTORY_STORE_SERIES_FIGURES_H
 
 #include "history/series/chart.h"
 #include "history/series/course.h"
-
-enum figures_read {
-    FIGURES_NONE,
-    FIGURES_WINDOW,  /* the range, and the days around it that a meter needs */
-    FIGURES_NEWEST,  /* the newest message of each topic, for those that are silent in the window */
-    FIGURES_EARLIER, /* backwards from the window, until each series has its start */
-    FIGURES_DONE,
-};
 
 struct series_figures {
     struct courses        courses;
@@ -24,8 +16,8 @@ struct series_figures {
     struct series_fold    fold;
     struct source        *source; /* of the current read */
     struct reading_rules *rules;
-    enum figures_read     read;
-    size_t                lacking_count; /* of the courses without a start */
+    enum log_probe probe; /* PROBE_NONE reads the window: the range, with a meter's margins */
+    size_t         lacking_count; /* of the courses without a start */
     bool may_lack_series; /* a newest message lacks a field, which any earlier one may have */
     struct ranked_course *ranked; /* all courses, in the order in which they are folded */
     size_t                fold_at;
@@ -40,7 +32,7 @@ struct series_figures *series_figures_new(const struct series_query *points,
 /* Accepts NULL. */
 void series_figures_free(struct series_figures *f);
 
-/* Replaces f->source with that of the next read.  Returns false if none is needed. */
+/* Replaces f->source with that of the next read.  Returns false after the last one. */
 bool series_figures_plan_read(struct series_figures *f);
 /* These two serve the visitor of such a read. */
 bool series_figures_wants_topic(const struct series_figures *f, struct str topic);

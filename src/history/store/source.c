@@ -88,7 +88,7 @@ name_fields(struct source *s, const struct entry *e, struct span times)
 
 static void
 hold_sample(struct source *s, struct str topic, const struct sample *sample,
-            enum sample_verdict verdict)
+            enum sample_verdict verdict, uint64_t lsn)
 {
     const struct query_room *room = s->fold->room;
     struct held_topic       *t    = held_add(&s->held, topic, sample);
@@ -97,12 +97,13 @@ hold_sample(struct source *s, struct str topic, const struct sample *sample,
     if (s->held.loose_bytes > LOOSE_BYTES_MAX ||
         (room && s->held.loose_bytes > room->pool->bytes / LOOSE_SHARES))
         held_pack(&s->held);
-    s->unfed = s->held.first;
+    s->unfed    = s->held.first;
+    s->held_lsn = lsn > s->held_lsn ? lsn : s->held_lsn;
     source_take_room(s, 0);
 }
 
-/* The second round leaves out the points that arrive meanwhile, so that no third one is needed. */
-static void
+/* Returns false for a point that has come too late for the second round. */
+static bool
 route_sample(struct source *s, struct feed *f, const struct entry *e, struct sample *sample)
 {
     const struct str          topic      = f->leg.from;
@@ -111,21 +112,22 @@ route_sample(struct source *s, struct feed *f, const struct entry *e, struct sam
     const bool                is_written = influx_topic_has_prefix(topic);
     if (verdict == SAMPLE_GIVEN ||
         (verdict != SAMPLE_MISSING && !span_has(series_query_times(&s->query), sample->ms)))
-        return;
+        return true;
     if (s->deletions)
         sample_drop_removed(sample, topic, s->deletions);
     if (verdict == SAMPLE_MISSING || (verdict == SAMPLE_UNCOUNTED && is_written)) {
         if (s->round == ROUND_SECOND)
-            return;
+            return e->lsn <= s->held_lsn;
         if (verdict == SAMPLE_MISSING || sample->ms < claim->samples_until_ms)
             s->round = ROUND_FIRST;
-        hold_sample(s, topic, sample, verdict);
+        hold_sample(s, topic, sample, verdict, e->lsn);
     } else if (is_written || span_has(s->planner.dropped, sample->ms)) {
-        hold_sample(s, topic, sample, verdict);
+        hold_sample(s, topic, sample, verdict, e->lsn);
     } else if (!sample->is_point) {
         while (feed_next(f, (struct span){sample->ms, sample->ms + 1}))
             feed_samples(f, sample, 1);
     }
+    return true;
 }
 
 static void
@@ -137,25 +139,28 @@ add_import(struct source *s, const struct entry *e)
         return;
     struct feed          f = source_feeds(s, topic);
     struct points_reader r = {e, e->wall.ms, block_coder_new(), .fields = {wants_field, &f}};
-    while (points_read_block(&r))
+    bool is_needed = points_meet(e, r.coder, span_hull(s->planner.missing, s->planner.dropped));
+    while (is_needed && points_read_block(&r))
         for (size_t i = 0; i < r.list.count; i++)
             route_sample(s, &f, e, &r.list.at[i]);
     block_coder_free(r.coder);
 }
 
-static void
+static bool
 add_message(struct source *s, const struct entry *e)
 {
     struct feed   f      = source_feeds(s, e->topic);
     struct sample sample = decode_fields(s, e, (struct field_choice){wants_field, &f});
-    route_sample(s, &f, e, &sample);
+    if (!route_sample(s, &f, e, &sample))
+        return false;
     if (s->query.need != NEEDS_ALL || s->has_number || !span_has(s->query.range, sample.ms))
-        return;
+        return true;
     for (f = source_feeds(s, e->topic); feed_next(&f, span_around(sample.ms, 1));)
         for (uint32_t i = 0; i < sample.count; i++)
             s->has_number |= reading_is_number(&sample.reading[i]) &&
                              feed_find_field(&f, sample.reading[i].field) != SERIES_NO_FIELD;
     name_fields(s, e, span_around(sample.ms, 1));
+    return true;
 }
 
 bool
@@ -165,10 +170,10 @@ source_add(struct source *s, const struct entry *e)
         return true;
     if (s->query.need == NEEDS_NAMES)
         name_fields(s, e, SPAN_ALL);
-    else if (s->planner.pass == PASS_UNKEPT && str_eq(e->topic, STR(POINTS_TOPIC)))
+    else if (s->planner.pass == PASS_IMPORTS)
         add_import(s, e);
-    else
-        add_message(s, e);
+    else if (!add_message(s, e))
+        return false;
     return !s->fold->is_stopped;
 }
 

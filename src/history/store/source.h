@@ -9,7 +9,8 @@
  * samples then simply follow the others.  But one may replace a reading that the fold already has,
  * or belong to a row that the fold has got whole.  The source then clears the fold, and runs a
  * *second round*, in which the statistics scan the held samples together with their blocks.  Blocks
- * are a set, so each reading counts once, wherever it comes from.
+ * are a set, so each reading counts once, wherever it comes from.  A third round might not be the
+ * last, so the second ends before the first new point that it lacks, and so does its cursor.
  *
  * history/server/series_source.h runs these steps on the broker's threads. */
 #ifndef HISTORY_STORE_SOURCE_H
@@ -34,7 +35,8 @@ struct source {
     struct decoder     decoder;
     bool               has_number; /* a message has had one for the fold */
     struct held        held;
-    struct held_topic *unfed; /* source_finish() goes on with this topic, and with this scan */
+    uint64_t           held_lsn; /* the highest of the messages whose samples are held */
+    struct held_topic *unfed;    /* source_finish() goes on with this topic, and with this scan */
     struct scan       *scan;
 };
 
@@ -42,7 +44,7 @@ struct source {
 struct source *source_new(const struct series_query *query, struct series_fold *fold);
 /* Accepts NULL. */
 void source_free(struct source *s);
-/* Takes a message of the log.  Returns false if the fold has stopped. */
+/* Takes a message of the log.  Returns false if the read has to end before that message. */
 bool source_add(struct source *s, const struct entry *e);
 /* Call it after the last pass.  Returns true if the statistics and the log have to be read again.
  */

@@ -2,7 +2,7 @@
  *
  * A *source* can change the topics and times that the visitor gets from the log.  It may also have
  * data of its own.  It then reads those first, in short *slices*, and gets the rest from the log in
- * one or more *passes*.
+ * one or more *passes*.  If the visitor stops the last pass, the result's `end` lies at that place.
  *
  * No two functions of one read run at the same time. */
 #ifndef SERVER_EMBEDDED_RANGE_SOURCE_H

@@ -64,7 +64,8 @@ struct range_job {
     enum phase             phase;
     struct store_walk      walk, counting;
     struct range_result    result;
-    struct buf             deferred;    /* of struct tail_item, each with a reference */
+    struct buf             deferred; /* of struct tail_item, each with a reference */
+    struct vector          deferred_end;
     size_t                 deferred_at; /* the index of the next one to visit */
 
     /* The walk's choice of topics before any pass, which holds for the deferred messages. */
@@ -175,6 +176,8 @@ find_position(struct range_job *job)
     job->result.lsn               = w->is_backward ? w->high : w->low;
     const struct read read        = {
                .start = READ_PLACES, .lsn = job->result.lsn, .lsn_last = w->read.lsn_last};
+    if (!w->is_stopped)
+        CHECK(vector_merge(&job->end, &job->deferred_end) == ERR_OK);
     enum err e = read.lsn > read.lsn_last
                      ? vector_copy(&job->position, &job->end)
                      : store_read(server_store_reader(job->server), &read, &page);
@@ -261,7 +264,7 @@ keep_deferred(struct range_job *job)
         CHECK(buf_add(&job->deferred, (struct str){(const uint8_t *)item, sizeof *item}) == ERR_OK);
         lsn = item->lsn + (batch_is_gap(item->batch) ? 1 : item->batch->count);
     }
-    CHECK(vector_merge(&job->end, &j->visible) == ERR_OK);
+    CHECK(vector_copy(&job->deferred_end, &j->visible) == ERR_OK);
 }
 
 /* Fixes the end of the log, so that the read ends however fast new messages arrive. */
@@ -335,7 +338,7 @@ end_job(struct range_job *job, struct conn *c)
     job->result.filter       = job->range.filter;
     job->result.filter_count = job->range.filter_count;
     job->result.position     = &job->position;
-    job->result.end          = &job->end;
+    job->result.end          = has_slices(job) && job->walk.is_stopped ? &job->position : &job->end;
     if (has_slices(job))
         job->range.source->end_passes(job->source_state, false);
     job->visitor->done(job->visitor, c, &job->result);
@@ -351,6 +354,7 @@ end_job(struct range_job *job, struct conn *c)
     vector_fini(&job->upto);
     vector_fini(&job->position);
     vector_fini(&job->end);
+    vector_fini(&job->deferred_end);
     mem_free(job);
 }
 

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from support import bridges, influx
-from support.charts import DAY, HOUR, import_text, iso, midnight, path_of, publish, query, series, settle
+from support.charts import DAY, HOUR, import_text, iso, midnight, path_of, points, publish, query, series, settle
 from support.clocks import Machine
 from support.cluster import Broker, Cluster, Http, free_ports, wait_for
 
@@ -31,6 +31,7 @@ PLACES = {
     "log": [],
     "both": [*KEPT, *(f'[topic "{topic}"]\nretention = 100d' for topic in PRIVATE)],
     "no_room": KEPT,
+    "room_again": KEPT,
 }
 
 
@@ -83,9 +84,8 @@ class History:
     def import_points(self) -> None:
         past = [ms for ms in self.times if ms < self.now_ms] or [self.start]
         if topics := [topic for topic in self.counted if topic in TOPICS[:3]]:
-            import_text(
-                self.broker, "".join(self.make_line(t, f"m,topic={t}", past) for t in self.dice.choices(topics, k=6))
-            )
+            lines = [self.make_line(t, f"m,topic={t}", past) for t in self.dice.choices(topics, k=6)]
+            import_text(self.broker, "".join(lines))
 
     def publish_message(self) -> None:
         topic, values, ms = self.dice.choice(TOPICS[:3]), self.choose_values(), self.dice.choice(self.times)
@@ -203,6 +203,7 @@ def take_room_away(h: History) -> None:
 
 
 MARKS = {"log": [pytest.mark.ci], "blocks": [pytest.mark.ci], "no_room": [pytest.mark.long]}
+MARKS["room_again"] = MARKS["no_room"]
 CASES = [pytest.param(place, seed, marks=MARKS.get(place, [])) for place in PLACES for seed in SEEDS]
 # In this history, the last reading of a topic without statistics comes from an old name that has them.
 CASES += [pytest.param("both", 8, marks=pytest.mark.ci, id="last_of_an_old_name")]
@@ -220,8 +221,12 @@ def test_all_answers_agree_with_a_list_of_the_readings(cluster: Cluster, place: 
     with Http(broker.port) as http:
         history = History(broker, http, dice, counted)
         history.generate(machine)
-    if place == "no_room":
+    if place in ("no_room", "room_again"):
         take_room_away(history)
+    if place == "room_again":
+        broker.args[-1] = "1G"
+        broker.restart()
+        settle(broker)
     with Http(broker.port) as history.http:
         for topic in TOPICS * 4:
             span, step_ms = history.choose_span(), dice.choice([30, 300, 420, HOUR, DAY]) * 1000
@@ -231,6 +236,35 @@ def test_all_answers_agree_with_a_list_of_the_readings(cluster: Cluster, place: 
     if place in ("blocks", "both"):
         settle(broker)
         check_export(history)
+
+
+@pytest.mark.long
+def test_the_log_supplies_an_import_that_lay_ahead_of_the_clock(cluster: Cluster) -> None:
+    # Broken if the log fills in only for imports after their points, or only while the file is full.
+    machine = Machine(cluster.folder)
+    machine.set_clock(-3 * DAY)
+    args = ["--statistics", "10y", "--readings", "10y", "--retention", "100d"]
+    [broker] = cluster.make(1, args=args, env=machine.env)
+    import_text(broker, f"time,x\n{iso(midnight(1))},1\n{iso(midnight(1) + 60)},2\n", "--topic", "room/a")
+    machine.set_clock(0)
+    with Http(broker.port) as http:
+        take_room_away(History(broker, http, random.Random(), []))
+    assert points(broker, "room/a", f"field=x&since={iso(midnight(1))}&step=1m", "mean") == [1, 2]
+    broker.args[-1] = "1G"
+    broker.restart()
+    settle(broker)
+    assert points(broker, "room/a", f"field=x&since={iso(midnight(1))}&step=1m", "mean") == [1, 2]
+
+
+@pytest.mark.ci
+def test_old_points_of_the_log_count_under_the_name_of_an_mqtt_topic(cluster: Cluster) -> None:
+    broker = cluster.add(port := free_ports(1)[0], args=["--config", f"{port}.conf"])
+    bridges.configure(broker, *PLACES["both"])
+    broker.start()
+    influx.write(broker.http, [f"b x=7 {midnight(50)}000000000\n"])
+    assert broker.http("POST", "/renames", f"from={WRITTEN}b&to=room/a", influx.FORM).status == 200
+    settle(broker)
+    assert points(broker, "room/a", "field=x&since=52d&until=49d", "mean") == [7]
 
 
 @pytest.mark.both_engines
