@@ -318,10 +318,11 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
     request->keeps_texts = server_keeps_texts(conn_server(c));
     request->databases   = list_created_databases(c, &h->text);
     request->room        = &q->ticket.room;
-    *q                   = (struct http_query){{NULL, do_work, on_read, wants_topic},
-                                               {.start = start_query, .drop = drop_query},
-                                               influx_query_new(request),
-                                               .is_for_written_series = is_for_written_series(c, request->text)};
+
+    *q = (struct http_query){{NULL, do_work, on_read, wants_topic},
+                             {.start = start_query, .drop = drop_query},
+                             influx_query_new(request),
+                             .is_for_written_series = is_for_written_series(c, request->text)};
     blob_drop(request->topic_rules);
     query_ticket_enter(&q->ticket, c);
 }

@@ -58,8 +58,9 @@ add_steps(struct influx_run *r, const struct course *c, struct influx_cells *cel
         if (!is_increase && step->covered_ms == 0)
             continue;
         struct influx_cell *cell = cells_find(r, cells, influx_ns_of(step->start_ms));
-        cell->sum                = VALUE_FLOAT(
-                           meter_add(value_number(cell->sum), is_increase ? step->increase : step->area));
+
+        cell->sum = VALUE_FLOAT(
+            meter_add(value_number(cell->sum), is_increase ? step->increase : step->area));
         cell->low.value = VALUE_INTEGER(cell->low.value.integer + step->covered_ms);
         cell->count++;
         cells->has_value = true;
@@ -118,13 +119,15 @@ begin_call(struct influx_run *r, const struct influx_call *call)
     const struct influx_request *request = &r->query->request;
     const struct influx_node    *kind    = call->aggregate->left->next;
     r->reach                             = call->reach;
-    const struct series_query q          = {
-                 r->filter[r->input],   &r->field[call->field], 1, MATCH_FLAT_NAME, fetch_read_times(r),
-                 .grid = fetch_grid(r), request->rules};
+
+    const struct series_query q = {
+        r->filter[r->input],   &r->field[call->field], 1, MATCH_FLAT_NAME, fetch_read_times(r),
+        .grid = fetch_grid(r), request->rules};
     fold_connect(r);
     blob_keep(request->topic_rules);
-    r->figures                  = series_figures_new(&q, request->topic_rules, request->now,
-                                                     call->aggregate->function->id == FUNCTION_INCREASE);
+    r->figures = series_figures_new(&q, request->topic_rules, request->now,
+                                    call->aggregate->function->id == FUNCTION_INCREASE);
+
     r->figures->courses.counter = kind ? kind->text : STR("");
     r->figures->fold.room       = request->room;
     r->figures->fold.bytes      = r->fold.bytes;

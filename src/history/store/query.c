@@ -93,8 +93,10 @@ begin_query(struct statistics_query *q, struct statistics *st)
     const struct saved_state  *state = &st->state;
     struct planner            *p     = &q->source->planner;
     p->kept_from_ms                  = state->kept_from_ms;
-    p->dropped                       = span_common(series_query_times(asked),
-                                                   (struct span){state->aged_ms - state->keep_ms, state->kept_from_ms});
+
+    p->dropped = span_common(series_query_times(asked),
+                             (struct span){state->aged_ms - state->keep_ms, state->kept_from_ms});
+
     p->has_all_topics = influx_topic_has_prefix(asked->filter) && has_all_written_topics(st) &&
                         span_is_empty(p->dropped);
     if (asked->need == NEEDS_FIGURES && has_mixed_rename(q->source, st->settings.rules))

@@ -421,8 +421,9 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
     claim->samples_until_ms = t->samples_until_ms != 0 ? t->samples_until_ms : FAR_MS;
     if (f->fold->find_needed_ns) {
         const struct span ns = f->fold->find_needed_ns(f->fold->ctx, f->leg.to);
-        period               = span_common(
-                          period, (struct span){time_index(ns.from, MS_NS), time_index(ns.until, MS_NS) + 1});
+
+        period = span_common(
+            period, (struct span){time_index(ns.from, MS_NS), time_index(ns.until, MS_NS) + 1});
         if (span_is_empty(period) ||
             (t->has_newest && t->newest_ns < ns.from && !held_find(&p->source->held, t->name)))
             return;

@@ -51,12 +51,13 @@ series_figures_new(const struct series_query *points, struct reading_rules *rule
                    bool wants_increase)
 {
     struct series_figures *f = mem_new(sizeof *f);
-    f->rules                 = rules;
-    f->courses               = (struct courses){points->grid,   points->range, now.ms,
-                                                wants_increase, rules,         .field = points->field};
-    f->query                 = *points;
-    f->query.need            = NEEDS_FIGURES;
-    f->fold = (struct series_fold){f, add_sample, .on_clear = clear_courses, &f->courses};
+
+    f->rules      = rules;
+    f->courses    = (struct courses){points->grid,   points->range, now.ms,
+                                     wants_increase, rules,         .field = points->field};
+    f->query      = *points;
+    f->query.need = NEEDS_FIGURES;
+    f->fold       = (struct series_fold){f, add_sample, .on_clear = clear_courses, &f->courses};
     return f;
 }
 
