@@ -485,6 +485,26 @@ SCENARIO(a_client_that_retention_overtakes_gets_the_changed_values)
     expect_only_changed_values(a);
 }
 
+/* Broken if a gate gets an old command only because it was away for longer than retention. */
+SCENARIO(a_session_that_skips_missed_qos_0_also_skips_the_removed_values)
+{
+    open_cluster(1, false);
+    machine_set_option(ALL_BROKERS, "retention", "15s");
+    machine_set_option(ALL_BROKERS, "mqtt-queue-qos0", "no");
+    start_cluster(1);
+    struct actor *a = connects(A, "client=gate expiry=3600");
+    subscribes(a, "filter=t qos=0");
+    subscribes(a, "filter=u qos=1");
+    disconnects(a);
+    expect_http(201, A, RETAIN, "open");
+    expect_http(201, A, "POST /topics/u\nHearsay-Retain: 1", "new");
+    world_run_for(120000);
+    expect_http(201, A, "POST /topics/other", "logged");
+    reconnects(a, A, "present=1");
+    accepts(a, "topic=u payload=new");
+    receives_nothing(a, 3000);
+}
+
 /* Broken if a clearing that is in no log is lost with its connection, a move or a restart. */
 SCENARIO(the_clearing_for_an_expired_winner_is_sent_again)
 {

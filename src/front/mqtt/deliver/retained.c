@@ -264,6 +264,16 @@ finish_subscription(struct retained_sender *r, struct subscription *subscription
     buf_reset(&r->filter);
 }
 
+/* Returns true if the connection would have skipped the message in the log (absence.h). */
+static bool
+is_missed_qos0(const struct mqtt_conn *m, const struct subscription *subscription,
+               const struct entry *e, struct buf *text)
+{
+    struct mqtt_meta meta;
+    headers_read(e->headers, text, &meta);
+    return mqtt_lower_qos(&meta, subscription->qos) == 0 && mqtt_absence_skips(m->absence, e, true);
+}
+
 /* Returns false if history, normal delivery or another pass sends the message.  `position` is its
  * position among the supplied ones, which counts even if the log has brought it since. */
 static bool
@@ -272,8 +282,6 @@ is_due_in_pass(const struct retained_sender *r, const struct subscription *subsc
 {
     const struct server *server = r->session->server;
     bool is_in_pass = position > subscription->supplied_sent && position <= r->last_supplied;
-    if (position == SUPPLIED_BEFORE && mqtt_owed_is_removed(r->session, e))
-        return true;
     if (e->lsn < subscription->retained_upto)
         return is_in_pass && !(e->live == 0 && mqtt_history_covers(server, subscription, e));
     if (is_in_pass && server_was_relayed(server, e))
@@ -300,7 +308,9 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         }
         bool is_settled = r->settled.count > 0 && e->live == 0 && position == SUPPLIED_BEFORE &&
                           vector_has(&r->settled, e->mark);
-        if (!is_due_in_pass(r, subscription, e, position) || is_settled ||
+        bool is_owed = position == SUPPLIED_BEFORE && mqtt_owed_is_removed(r->session, e) &&
+                       !is_missed_qos0(m, subscription, e, &mqtt_server_of(c)->text);
+        if (!(is_owed || is_due_in_pass(r, subscription, e, position)) || is_settled ||
             server_is_deleted(conn_server(c), e))
             continue;
         const struct entry clearing = {.topic = e->topic, .headers = STR(RETAIN_HEADER)};
