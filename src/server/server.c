@@ -770,6 +770,7 @@ server_free(struct server *s)
             conn_close(c);
     }
     loop_free(s->loop);
+    s->loop = NULL;
     keys_free(s->keys);
     buf_fini(&s->sender_headers);
     s->engine->free(s);

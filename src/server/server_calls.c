@@ -568,6 +568,8 @@ server_timer(struct server *s, struct loop_timer *timer, struct mono at)
 {
     if (s->life != LIFE_CLOSED)
         loop_timer_set(s->loop, timer, at);
+    else if (s->loop) /* the caller may free the timer while the loop still moves others */
+        loop_timer_stop(s->loop, timer);
 }
 
 struct hosts_logged *
