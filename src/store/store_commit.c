@@ -512,6 +512,8 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
         s->is_refusing = true; /* store_room.c has said why */
         return ERR_FULL;
     }
+    if (s->lsn == 0)
+        s->began = received;
     uint64_t before = s->lsn;
     enum err e      = commit_begin(s);
 

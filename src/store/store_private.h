@@ -219,6 +219,7 @@ struct store {
 
     struct commit_result *result;  /* of the commit that is being written, or NULL */
     struct wall           arrived; /* when its batch has reached this broker */
+    struct wall           began;   /* when the log was last empty; 0: not since it was opened */
 
     struct buf scratch;
 

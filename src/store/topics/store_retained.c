@@ -78,6 +78,14 @@ record_ruling(struct store *s, uint32_t index, uint64_t lsn, enum ruling ruling)
     return sql_run(s->db, s->sql[SQL_RULING]);
 }
 
+/* A new broker copies the cluster's history, and has to show it as the other brokers do. */
+static bool
+needs_clearing(const struct store *s, const struct entry *old, const struct entry *winner)
+{
+    bool is_history = old->wall.ms < s->began.ms && winner->wall.ms < s->began.ms;
+    return old->body.n > 0 && !entry_is_expired(old, s->arrived) && !is_history;
+}
+
 /* Records RULING_CLEARS or RULING_REPEATS if `e` wins, and the topic's present value bears it out.
  */
 static enum err
@@ -95,8 +103,8 @@ try_ruling(struct store *s, const struct topic *topic, uint32_t index, const str
     while (sql_next(s->db, q, &err)) {
         old.wall.ms = sqlite3_column_int64(q, 0);
         old.headers = sql_bytes(q, 1);
-        holds = ruling == RULING_CLEARS ? old.body.n > 0 && !entry_is_expired(&old, s->arrived)
-                                        : str_eq(sql_bytes(q, 2), e->body);
+        holds =
+            ruling == RULING_CLEARS ? needs_clearing(s, &old, e) : str_eq(sql_bytes(q, 2), e->body);
     }
     return err == ERR_OK && holds ? record_ruling(s, index, e->lsn, ruling) : err;
 }
