@@ -47,7 +47,8 @@ def test_a_member_behind_a_third_broker_is_followed_through_a_downgrade(cluster)
     assert first.http("DELETE", "/topics/t?messages-only=1").status == 200
 
     far.program = BIN
-    far.start()
+    far.start(ready=False)
+    far.wait_ready(30)
     wait_for(lambda: not objection(first), 30, "the upgrade")
     assert far.stop() == 0
     assert not objection(first.restart())
