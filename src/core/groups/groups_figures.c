@@ -88,6 +88,7 @@ group_summarize(const struct group *g)
             continue;
         if (it->is_missing && it->state != ITEM_HELD) {
             sum.removed++;
+            sum.removed_open++;
             continue;
         }
         sum.backlog++;
@@ -248,10 +249,12 @@ write_if_due(const struct group *g, const struct group_review *review, struct bu
     uint64_t removed = t->removed + t->missing;
     /* The result of a held job may be on its way with an older stamp than `progress`. */
     bool is_still = t->still_s >= STILL_S || (review->is_last && g->state[ITEM_HELD].count == 0);
-    /* The next dispatcher knows the retrying jobs from the records of progress. */
+    /* The next dispatcher knows the retrying jobs from the records of progress.  It compares the
+     * backlog with all open jobs, since those records do not say which are missing. */
     const struct group_summary *sum = &review->summary;
-    uint64_t backlog                = is_still && sum->backlog > sum->retrying ? sum->backlog : 0;
-    bool     is_backlog_due =
+    uint64_t                    backlog =
+        is_still && sum->backlog > sum->retrying ? sum->backlog + sum->removed_open : 0;
+    bool is_backlog_due =
         backlog > before && (before == 0 || review->is_last || t->still_s % STORE_S == 0);
     if (removed == stored.removed && t->reported == stored.reported && !is_backlog_due)
         return false;

@@ -38,6 +38,7 @@ struct group_job {
 
 struct group_summary {
     uint64_t         backlog, retrying, removed;
+    uint64_t         removed_open; /* the part of `removed` that is missing, but still open */
     struct group_job oldest;
     bool             has_undated; /* an open job is known only from a record, and may be older */
 };

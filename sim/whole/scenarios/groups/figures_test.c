@@ -136,6 +136,20 @@ SCENARIO(jobs_that_were_read_ahead_are_not_lost_twice)
     expect_text(figures(A), "waiting=49 retrying=0 dead=0 removed=100");
 }
 
+/* Broken if a lost job that is still open hides one of the later losses. */
+SCENARIO(losses_before_and_during_a_restart_add_up)
+{
+    start_with_group(1, "3m", "");
+    add_jobs("job/x", 100);
+    world_run_for(4 * MINUTE_MS);
+    add_jobs("job/x", 50);
+    world_run_for(70000);
+    expect_text(figures(A), "waiting=50 retrying=0 dead=0 removed=100");
+    expect_http(200, A, "DELETE /topics/job/x", "");
+    restart_broker(A);
+    expect_text(figures(A), "waiting=0 retrying=0 dead=0 removed=150");
+}
+
 SCENARIO(jobs_that_are_gone_before_a_new_process_counts_them_are_lost)
 {
     start_with_group(1, "30d", "");
