@@ -112,7 +112,7 @@ def test_a_bad_board_is_reported_and_not_run(broker):
 def test_rights_apply_to_boards(broker):
     """Broken if a board shows a topic that the user may not read, or a refused change looks saved."""
     broker.publish("open", "1")
-    broker.publish("secret", "42")
+    broker.publish("secret", "737")
     save_board(broker, "home", [{"topic": "open"}])
     save_board(broker, "guest", [{"topic": "open"}, {"topic": "secret"}, {"series": [{"topic": "secret"}]}])
     add_user(broker, "guest", subscribe=["open", "$boards/%u"])
@@ -122,7 +122,7 @@ def test_rights_apply_to_boards(broker):
         page.wait("#pinned .tile:nth-child(1)", "1")
         page.wait("#pinned .tile:nth-child(2)", "No message that you may read")
         page.wait("#pinned .tile:nth-child(3)", "'subscribe'")
-        assert "42" not in page.text("#pinned .tiles")
+        assert "737" not in page.text("#pinned .tiles")
         page.click("#pinned-edit")
         page.click("#board-edit")
         page.click("[aria-label='Remove: open']")
