@@ -55,7 +55,8 @@ journal_has(const struct journal *j, struct mark m)
 {
     if (vector_has(&j->visible, m))
         return true;
-    /* If a peer has retired the stream, the log accepts no more of it, whoever still shows it. */
+    /* Once a peer has retired a stream, the log accepts no more of its messages, even if another
+     * peer still offers them. */
     const struct stream *s = journal_find(j, m.stream);
     if (s)
         return m.seq <= s->over_at && s->visible == s->held;

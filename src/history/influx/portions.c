@@ -1,9 +1,9 @@
 /* portions.c - reads a long range in *portions*, so that a statement keeps few rows at a time.
  *
  * Readings come in no reliable order, so only the end of a read shows that a span of time is
- * complete.  A statement first tries its whole range.  If the rows outgrow a portion, it drops
- * them, and reads half of the times that it has seen.  Each portion's size then suggests the length
- * of the next one.
+ * complete.  A statement first tries its whole range.  If the rows do not fit into a portion, the
+ * statement discards them, and retries with half of the span that those rows covered.  The size of
+ * each portion then suggests the length of the next one.
  *
  * - For a function such as median(), a portion has whole intervals, and only their results stay.
  * - A plain SELECT writes each portion before it reads the next.  Its answer has one group after

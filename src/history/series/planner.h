@@ -57,12 +57,12 @@ struct planner {
     bool          has_all_topics; /* the log has no topic of the filter that they lack */
 };
 
-/* Says how a sample of the log relates to what the statistics have given. */
+/* Says whether the statistics have already supplied a sample that the query finds in the log. */
 enum sample_verdict {
-    SAMPLE_GIVEN,     /* the fold has it */
-    SAMPLE_MISSING,   /* the fold has only its row */
-    SAMPLE_UNCOUNTED, /* the statistics have not come to it yet */
-    SAMPLE_UNKEPT,    /* they do not have its topic or its time */
+    SAMPLE_GIVEN,     /* the fold has received the sample */
+    SAMPLE_MISSING,   /* the fold has received only the row that sums it up */
+    SAMPLE_UNCOUNTED, /* the statistics have not counted the sample yet */
+    SAMPLE_UNKEPT,    /* the statistics do not cover the sample's topic or time */
 };
 
 /* The claims belong to the planner.  The second function returns NULL if there is none. */
@@ -79,7 +79,7 @@ enum sample_verdict planner_judge(const struct planner *p, const struct claim *c
 /* Frees the memory, and leaves everything to the log again. */
 void planner_reset(struct planner *p);
 
-/* ---- probes, which search the log for what the statistics find by themselves ---- */
+/* ---- probes: searches of the log for the ends of a range, and for earlier readings ---- */
 
 /* Returns true if the statistics may have topics of the filter.  `rules` may be NULL. */
 bool planner_expects_rows(const struct reading_rules *rules, struct str filter);
