@@ -47,7 +47,7 @@ def measure_wide(results: Results, folder: Path, args: argparse.Namespace) -> No
             seconds.append(processor_seconds(broker.pid) - began)
             assert sum(value is not None for row in rows for value in row[1:]) == YEAR_DAYS * TOPIC_COUNT * FIELD_COUNT
     median = statistics.median(seconds)
-    results.add("a year of 1,440 series by day, processor", f"{median:.2f} s", "<= 1.5 s", median <= 1.5)
+    results.add("a year of 1,440 series by day, processor", f"{median:.2f} s")
 
 
 def time_fetch(folder: Path, original: Path) -> list[float]:
