@@ -111,8 +111,8 @@ def free_ports(count):
 
 
 # Less than the 30 s for which a poll waits by default: a test that waits that out by mistake fails every time.
-# An emulator needs ten times as long for a request that computes.
-HTTP_TIMEOUT_S = 90 if EMULATED else 28
+# An emulator or ThreadSanitizer needs ten times as long for a request that computes.
+HTTP_TIMEOUT_S = 90 if SLOW else 28
 
 # While a test runs, this is its described.Sample.
 sample = None
