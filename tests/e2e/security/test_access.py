@@ -297,7 +297,7 @@ def test_strangers(broker):
 
 def test_a_long_message_right_behind_a_login(broker):
     # Broken if a client must wait for the answer to its login before it publishes.
-    iterations = 40000 if harness.EMULATED else 400000  # the login has to succeed within 10 s
+    iterations = 40000 if harness.SLOW else 400000  # the login has to succeed within 10 s
     add(broker, "chosen", hash=slow_hash("by people", iterations), publish=["a/#"])
     conn = JsonSocket(broker.port)
     conn.send({"type": "login", "user": "chosen", "password": "by people"},

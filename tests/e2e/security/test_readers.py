@@ -6,6 +6,7 @@ import pytest
 
 from support import cluster as harness, nats
 from support.rights import ADMIN_LOGIN, JsonClient, add_user, ask, authorization, digest, start_closed
+from support.speed import HUNG_S
 
 
 @pytest.fixture(scope="module")
@@ -19,6 +20,7 @@ def closed(tmp_path_factory):
 def retain(broker, messages):
     """`messages`: pairs of topic and body."""
     with JsonClient(broker, ADMIN_LOGIN) as client:
+        client.sock.settimeout(HUNG_S)
         client.send(b"".join(json.dumps({"type": "publish", "topic": topic, "message": body, "retain": True,
                                          "ack": i + 1 == len(messages)}).encode()
                              for i, (topic, body) in enumerate(messages)))
