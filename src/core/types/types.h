@@ -156,6 +156,7 @@ struct topic_rule {
     uint64_t   retention_ms; /* the store erases older messages; 0: it does not */
 
     enum topic_statistics statistics;
+    uint32_t statistics_s, readings_s;     /* they shorten the broker's options; 0: unsaid */
     char     time_field[TIME_FIELD_BYTES]; /* the path of the time in a body, or empty */
     char     time_zone[TIME_ZONE_BYTES];   /* of such times that name none; empty: the broker's */
     uint32_t stale_after_s; /* a reading's value holds for at most this long; 0: until the next */
