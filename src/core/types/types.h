@@ -151,6 +151,8 @@ struct topic_rule {
     bool       keeps_all;    /* the section says so, instead of leaving `keep` out */
     bool       has_sender;   /* see front/sender.h */
     bool       lacks_sender; /* the section says so, instead of leaving `sender` out */
+    bool       omits_lines;  /* `messages = no`: /write stores its lines as packed writes */
+    bool       wants_lines;  /* the section says `messages = yes`, instead of leaving that out */
     uint32_t   expire_s;     /* of messages that do not say it themselves; 0: they never expire */
     uint32_t   keep;         /* the store keeps only so many messages of each topic; 0: all */
     uint64_t   retention_ms; /* the store erases older messages; 0: it does not */
