@@ -1,5 +1,6 @@
 #include "server/rates.h"
 
+#include "front/render.h"
 #include "server/server_private.h"
 
 enum { INTERVAL_MS_MIN = 1500 }; /* every second tick, even if ticks are not exactly on time */
@@ -30,11 +31,14 @@ render_disk(const struct server *s, struct buf *out)
     uint64_t             free_bytes = s->counters.disk_free_bytes;
     buf_sayf(out,
              ",\"disk\":{\"file_bytes\":%llu,\"free_bytes\":%llu,\"retention_ms\":%llu,"
-             "\"retention_bytes\":%llu}",
+             "\"retention_bytes\":%llu",
              (unsigned long long)s->counters.file_bytes,
              (unsigned long long)(free_bytes > c->disk_reserve ? free_bytes - c->disk_reserve : 0),
              (unsigned long long)c->retention,
              (unsigned long long)config_quota_bytes(c->retention_bytes, s->counters.disk_bytes));
+    if (s->rates.backup_time.ms > 0)
+        render_time(out, "backup_time", s->rates.backup_time);
+    buf_sayf(out, "}");
 }
 
 void

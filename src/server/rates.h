@@ -18,6 +18,7 @@ struct rates_sample {
 struct rates {
     struct rates_sample ring[RATES_SAMPLES];
     uint64_t            sample_count; /* since the start */
+    struct wall         backup_time;  /* set by the engine; 0 if it knows of no backup */
 };
 
 /* Takes a sample if one is due.  The engine calls it once a second. */

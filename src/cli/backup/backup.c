@@ -9,6 +9,7 @@
 #include "cli/data/data_file.h"
 #include "cli/find_broker.h"
 #include "cli/local_admin.h"
+#include "io/backup_mark.h"
 #include "io/portable.h"
 #include "server/config/config.h"
 
@@ -182,6 +183,17 @@ keep_earlier_backup(const struct new_file *to, bool has_lost_rows)
     return true;
 }
 
+/* A copy of some other file, such as an earlier backup, is not a backup of a broker. */
+static void
+mark_backup(const struct data_file *from)
+{
+    char        path[PATH_MAX];
+    const char *slash = strrchr(from->path, '/');
+    memcpy(path, from->path, sizeof path);
+    if (strcmp(slash ? slash + 1 : from->path, "broker.db") == 0)
+        backup_mark_write(dirname(path));
+}
+
 /* ---- --rotate ---- */
 
 static char *
@@ -239,6 +251,8 @@ add_rotated_copy(const struct options *o, struct rotation *r, struct data_file *
     ok = ok &&
          rotation_finish_copy(r, &to, judge_copy(from, &copy), (size_t)options_number(o, "rotate"));
     new_file_close(&to);
+    if (ok)
+        mark_backup(from);
     if (ok && !from->is_quiet)
         fprintf(stderr, "%s: %s\n", to.path, data_file_describe(&copy, text));
     return ok;
@@ -309,6 +323,8 @@ cli_backup(int argc, char **argv)
         new_file_close(&to);
     }
     data_file_close(&from);
+    if (ok)
+        mark_backup(&from);
     if (ok && !quiet)
         fprintf(stderr, "%s: %s\n", is_pipe ? "backup" : o.operand[0],
                 data_file_describe(&copy, text));

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/takeover/takeover.h"
+#include "io/backup_mark.h"
 #include "io/clock.h"
 #include "server/access/gate.h"
 #include "server/peers/peers.h"
@@ -82,6 +83,7 @@ run_tend(struct server *s, struct tick_job *j)
         store_write_probe(s->embedded->store, store_job_now(s));
     j->disk            = *store_disk(s->embedded->store);
     j->is_hold_overdue = store_is_hold_overdue(s->embedded->store);
+    j->backup_time.ms  = backup_mark_read_ms(s->data_dir);
 }
 
 static void
@@ -236,6 +238,7 @@ on_tend_done(struct server *s, struct tick_job *j)
     s->embedded->is_tidy =
         j->is_tidy && !is_read && s->counters.commits == s->embedded->commits_tended;
     disk_watch_on_tick_done(&s->embedded->disk_watch, j->is_probe);
+    s->rates.backup_time = j->backup_time;
     server_looked(s, &j->disk);
     retention_review_wait(s);
     if (j->is_hold_overdue)

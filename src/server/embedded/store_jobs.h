@@ -72,6 +72,7 @@ struct tick_job {
     uint64_t          sync_interval_ms;
     struct store_disk disk;            /* result: the state of the disk */
     bool              is_hold_overdue; /* result: store_is_hold_overdue() */
+    struct wall       backup_time;     /* result: see io/backup_mark.h */
 };
 
 /* Requests a retention step. */

@@ -157,6 +157,20 @@ def test_a_folder_without_a_broker(tmp_path):
         assert "name the broker's data folder with --data" in run(*words, code=1, cwd=tmp_path)
 
 
+def test_the_broker_knows_its_last_backup(broker, tmp_path):
+    # Broken if a failed backup counts, or one of a stopped broker does not, or if the mark is written through a link.
+    mark = os.path.join(broker.data, "last-backup")
+    assert "backup_time" not in broker.http("GET", "/rates").json()["disk"]
+    run("backup", "--data", broker.data, "--force", broker.db, code=1)
+    assert not os.path.exists(mark) and broker.stop() == 0
+    os.symlink(tmp_path / "elsewhere", mark)
+    run("backup", "--data", broker.data, "--rotate", "1", str(tmp_path / "copies"))
+    assert not (tmp_path / "elsewhere").exists()
+    os.utime(mark, (1e9, 1e9))
+    broker.start()
+    wait_for(lambda: broker.http("GET", "/rates").json()["disk"].get("backup_time") == "2001-09-09T01:46:40.000Z", 30, "the time")
+
+
 def test_no_backup_replaces_a_log(broker):
     # Broken if a mistyped name stops a broker: it would write to a file that nobody finds any more.
     broker.publish("t", "before")

@@ -535,6 +535,7 @@ static const struct api_field disk[] = {
     {"free_bytes", "integer", "the free space beyond disk-reserve"},
     {"retention_ms", "integer", "the option retention; 0 means for ever"},
     {"retention_bytes", "integer", "the option retention-bytes; 0 means no limit"},
+    {"backup_time?", "time", "when 'hearsay backup' last copied this broker's data"},
     {0},
 };
 
