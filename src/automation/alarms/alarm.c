@@ -40,6 +40,8 @@
 
 enum {
     SENTENCE_BYTES_MAX = 1024,
+    TITLE_BYTES_MAX    = 200,
+    LINK_BYTES_MAX     = 1000,
     /* At a start, the length of a silence comes from the clocks of two brokers, which may be wrong.
        So each device gets this long to report. */
     START_GRACE_MS = 10000,
@@ -79,13 +81,14 @@ struct alarm {
     struct expression *when, *until, *message;
     const char        *fixed_message, *condition; /* texts of the section */
     struct str         field;                     /* that `silent` watches; may be empty */
+    struct str         title, link;               /* may be empty */
     uint64_t           for_ms, repeat_ms;
     uint32_t           quoted_count; /* the first of `base.others`, which `message` reads */
 };
 
 struct alarm_options {
     struct section_values topic;
-    const char           *when, *until, *message, *field;
+    const char           *when, *until, *message, *field, *title, *link;
     uint64_t              for_ms, silent_ms, repeat_ms;
 };
 
@@ -139,6 +142,14 @@ make_sentence(struct alarm *alarm, const struct entry *e)
     return text.n > 0 ? memcpy(mem_new(text.n + 1), text.p, text.n) : NULL;
 }
 
+/* Returns whether the title can stand for the topic, because the alarm watches no other. */
+static bool
+is_named(const struct alarm *alarm, struct str topic)
+{
+    return alarm->title.n > 0 && alarm->base.rules.count == 1 &&
+           str_eq(alarm->base.rule[0].from, topic);
+}
+
 static void
 write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct buf *out)
 {
@@ -153,6 +164,9 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
         buf_sayf(out, "The alarm %s no longer watches %.*s.", a->name, STR_ARG(topic));
     else if (!is_on && str_starts(topic, STR("$SYS/")))
         all_clear_write(topic, out);
+    else if (is_named(alarm, topic) && !is_on)
+        buf_sayf(out, "%.*s %s.", STR_ARG(alarm->title),
+                 a->silent_ms > 0 ? "is reporting again" : "is back to normal");
     else if (!is_on)
         buf_sayf(out, "The alarm %s has ended for %.*s.", a->name, STR_ARG(topic));
     else if (alarm->field.n > 0)
@@ -181,6 +195,10 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
              is_on ? ALARM_STATE_ON : ALARM_STATE_OFF, time, a->name);
     render_text(&a->body, topic);
     render_string(&a->body, "message", buf_str(&a->topic));
+    if (alarm->title.n > 0)
+        render_string(&a->body, "title", alarm->title);
+    if (alarm->link.n > 0)
+        render_string(&a->body, "link", alarm->link);
     render(&a->body, is_on && counts_as_on(r) ? STR(",\"reminder\":true}") : STR("}"));
     buf_reset(&a->topic);
     buf_sayf(&a->topic, ALARM_TOPICS "%s/%.*s", a->name, STR_ARG(topic));
@@ -195,6 +213,8 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
     for (uint32_t i = 0; is_on && details_of(r).sentence && i < alarm->quoted_count; i++)
         buf_sayf(&a->headers, ALARM_QUOTES_HEADER "%.*s\n",
                  STR_ARG(buf_str(&a->others.at[i].topic)));
+    if (is_named(alarm, topic) && a->silent_ms > 0)
+        render(&a->headers, STR(ALARM_OUTAGE_HEADER));
     if (a->is_disk_full)
         render(&a->headers, STR(QOS_0_HEADER));
     automaton_write_hops(a, r->hops + 1u);
@@ -607,6 +627,23 @@ check_topic(struct str filter)
     return client_filter_problem(filter);
 }
 
+static const char *
+check_title(struct str title)
+{
+    return title.n <= TITLE_BYTES_MAX && utf8_is_valid(title)
+               ? NULL
+               : "it must be at most 200 bytes of UTF-8";
+}
+
+static const char *
+check_link(struct str link)
+{
+    bool is_url = str_starts(link, STR("https://")) || str_starts(link, STR("http://"));
+    return is_url && link.n <= LINK_BYTES_MAX && utf8_is_valid(link) && !str_holds(link, STR(" "))
+               ? NULL
+               : "it must be an https:// or http:// address of at most 1000 bytes, without spaces";
+}
+
 #define AT(field) .offset = offsetof(struct alarm_options, field)
 const struct section_option alarm_option_table[] = {
     {"topic", SECTION_REPEATED, AT(topic), .since = RELEASE_0_4_0, .is_required = true,
@@ -626,6 +663,10 @@ const struct section_option alarm_option_table[] = {
      .help = "The time between reminders while the alarm is on."},
     {"message", SECTION_TEXT, AT(message), .since = RELEASE_0_4_0,
      .help = "The text of the alarm, as plain words or an expression."},
+    {"title", SECTION_TEXT, AT(title), .since = RELEASE_0_5_0, .check = check_title,
+     .help = "The name of the watched value in notifications, such as Freezer."},
+    {"link", SECTION_TEXT, AT(link), .since = RELEASE_0_5_0, .check = check_link,
+     .help = "The address that a notification opens, such as that of a chart."},
     {0},
 };
 
@@ -684,6 +725,8 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     alarm->for_ms        = o.for_ms;
     alarm->repeat_ms     = o.repeat_ms;
     alarm->field         = str_of(o.field);
+    alarm->title         = str_of(o.title);
+    alarm->link          = str_of(o.link);
     alarm->fixed_message = o.message;
     alarm->condition     = alarm->when ? o.when : config_section_setting(section, "silent")->value;
     return ERR_OK;
