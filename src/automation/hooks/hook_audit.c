@@ -364,12 +364,13 @@ on_answer(void *ctx, const struct http_client_answer *answer)
     a->sending.topic                 = 0;
     if (answer->was_withdrawn)
         return;
-    if (answer->status / 100 == 2) {
+    if (answer->status / 100 != 2)
+        hook_post_note_failure(a->owner.failures, answer);
+    if (hook_post_is_accepted(o, answer)) {
         a->retry_ms = 0;
         end_correction(a, state, true);
         return;
     }
-    hook_post_note_failure(a->owner.failures, answer);
     if (hook_options_is_rejection(o, answer->status) || answer->status == 410)
         end_correction(a, state, false);
     uint64_t own_ms   = a->retry_ms > 0 ? 2 * a->retry_ms : o->retry_ms;

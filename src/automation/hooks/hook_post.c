@@ -10,6 +10,7 @@
 #include "front/sender.h"
 #include "io/clock.h"
 #include "history/decode/body_fields.h"
+#include "history/decode/line_protocol.h"
 
 #include <ctype.h>
 #include <openssl/core_names.h>
@@ -251,10 +252,47 @@ advise_on_status(int status)
     return "";
 }
 
+/* Returns the body from the words "partial write" on, or an empty text.  InfluxDB 2 answers 422.
+ * With any other status, such as 403 or 500, a later attempt may store more. */
+static struct str
+find_partial_write(const struct http_client_answer *answer)
+{
+    struct str rest = answer->status == 400 || answer->status == 422 ? answer->body : STR("");
+    while (rest.n > 0 && !str_starts(rest, STR("partial write")))
+        rest = str_cut(rest, 1, rest.n);
+    return rest;
+}
+
+bool
+hook_post_is_accepted(const struct hook_options *o, const struct http_client_answer *answer)
+{
+    return answer->status / 100 == 2 || (o->lines && find_partial_write(answer).n > 0);
+}
+
+/* The reason ends with its JSON string.  InfluxDB puts whole lines in single quotes, and a monitor
+ * need not have the right to read those. */
+static void
+note_partial_write(struct failure_tally *failures, struct str text)
+{
+    struct buf reason = {0}, shown = {0};
+    for (size_t i = 0; i < text.n && text.p[i] != '"' && text.p[i] >= ' '; i++) {
+        i += str_starts(str_cut(text, i, text.n), STR("\\\""));
+        if (text.p[i] == '\'')
+            reason.n = str_index(buf_str(&reason), '\'');
+        render(&reason, text.p[i] == '\'' ? STR("'...'") : str_cut(text, i, i + 1));
+    }
+    line_append_printable(&shown, buf_str(&reason));
+    failure_tally_add(failures, "%.*s", STR_ARG(buf_str(&shown)));
+    buf_fini(&reason);
+    buf_fini(&shown);
+}
+
 void
 hook_post_note_failure(struct failure_tally *failures, const struct http_client_answer *answer)
 {
-    if (answer->status != 0)
+    if (find_partial_write(answer).n > 0)
+        note_partial_write(failures, find_partial_write(answer));
+    else if (answer->status != 0)
         failure_tally_add(failures, "the endpoint answered %d%s", answer->status,
                           advise_on_status(answer->status));
     else

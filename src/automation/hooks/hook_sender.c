@@ -105,6 +105,14 @@ static void
 note_success(struct hook_sender *h, const struct http_client_answer *answer)
 {
     const char *name = h->options->section->name, *target = h->options->target;
+    if (answer->status / 100 != 2) {
+        hook_post_note_failure(&h->failures, answer);
+        if (may_warn(h, &h->dead_warning_at))
+            tracef(TRACE_WARN,
+                   "hook %s: %s has dropped some points for good (%s). Check that database, and "
+                   "copy them with 'hearsay export --history'",
+                   name, target, h->failures.last);
+    }
     if (answer->error && may_warn(h, &h->answer_warning_at))
         tracef(TRACE_WARN, "hook %s: %s accepted a request, but %s. Let it send a short answer",
                name, target, answer->error);
@@ -219,7 +227,7 @@ classify_answer(const struct hook_options *o, const struct http_client_answer *a
 {
     if (answer->status == 0)
         return answer->was_sent ? HOOK_UNANSWERED : HOOK_UNAVAILABLE;
-    if (answer->status / 100 == 2)
+    if (hook_post_is_accepted(o, answer))
         return HOOK_ACCEPTED;
     if (hook_options_is_rejection(o, answer->status))
         return HOOK_REJECTED;

@@ -36,6 +36,23 @@ def test_each_message_with_readings_becomes_a_line(cluster):
     assert first < second and abs(first / 1e9 - time.time()) < 60
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize("status", [400, 422])
+def test_a_partial_write_is_final_and_shows_its_reason(cluster, status):
+    def answer(request):
+        body = json.dumps({"error": "partial write: unable to parse 'it's secret': bad \"x\" dropped=1", "key": "k"})
+        code = status if endpoint.requests else 500  # With 500, too few of InfluxDB's replicas have the points.
+        return [f"HTTP/1.1 {code} X\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()]
+
+    endpoint = Endpoint(cluster, answer)
+    broker = start(cluster, hook("h", endpoint.url, "format = line-protocol", "retry = 50ms"))
+    broker.publish("t/a", "1")
+    wait_for(lambda: reports(broker)["h"]["sent"] == 1, what="the end of the attempts")
+    report = reports(broker)["h"]
+    assert (len(endpoint.requests), report["dead"], report["failures"]) == (2, 0, 2)
+    assert report["last_error"] == "partial write: unable to parse '...': bad \"x\" dropped=1"
+
+
 @contextlib.contextmanager
 def run_victoria(folder):
     options = ["-httpListenAddr=127.0.0.1:8428", f"-storageDataPath={folder}/victoria", "-loggerLevel=ERROR"]
