@@ -129,6 +129,9 @@ bool conn_may_publish(const struct conn *c, struct str topic);
 /* Returns true if the connection may publish to at least one topic that `filter` matches. */
 bool conn_may_publish_some(const struct conn *c, struct str filter);
 
+/* Returns true if the connection may publish to every topic that `filter` matches. */
+bool conn_may_publish_all(const struct conn *c, struct str filter);
+
 /* While this is set, server_standing() also returns topics that the connection may not read.  It is
  * for a front that clears retained messages, and shows nothing of the pages to its client. */
 void conn_set_clearing(struct conn *c, bool is_clearing);

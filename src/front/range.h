@@ -35,6 +35,9 @@ struct range {
     bool is_newest_only;
     /* The request has already waited for an earlier read, so this one goes to the queue's front. */
     bool is_continuation;
+    /* The right to publish counts instead of the right to read, for a filter with wildcards.  The
+     * visitor must show nothing of the messages. */
+    bool is_for_writer;
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
     /* NULL, or how a layer takes part in the read (server/embedded/range_source.h), which then has

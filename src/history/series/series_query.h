@@ -71,6 +71,7 @@ struct series_query {
     bool                  shows_ns;     /* with NEEDS_LAST: the fold needs summary.last_ns */
     bool                  is_backward;  /* the newest readings should come first */
     enum log_probe        probe;
+    bool takes_deleted_names; /* with NEEDS_NAMES: too many names are better than too few */
 };
 
 /* Returns the milliseconds whose readings the fold takes. */

@@ -252,6 +252,12 @@ conn_may_publish_some(const struct conn *c, struct str filter)
     return allows_some(rules_of_conn(c, MAY_PUBLISH), filter);
 }
 
+bool
+conn_may_publish_all(const struct conn *c, struct str filter)
+{
+    return allows_every(rules_of_conn(c, MAY_PUBLISH), filter);
+}
+
 void
 conn_set_clearing(struct conn *c, bool is_clearing)
 {
@@ -282,10 +288,9 @@ conn_may_join_share(const struct conn *c, struct str filter)
     return !conn_is_viewer(c) && conn_may_read_all(c, filter);
 }
 
-struct readable
-rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count)
+static struct readable
+share_rules(struct rules r, const struct str *asked, uint32_t asked_count)
 {
-    const struct rules r   = rules_of_conn(c, MAY_SUBSCRIBE);
     struct readable shared = {r.allowed, r.denied, r.alarms, find_dollar_rule(r, STR("$")) != NULL};
     struct str     *more   = mem_new((asked_count + 1) * sizeof *more);
     uint32_t        count  = 0;
@@ -321,6 +326,18 @@ rights_share_reading(const struct conn *c, const struct str *asked, uint32_t ask
             shared.denied = filters_new(&states, 1);
     }
     return shared;
+}
+
+struct readable
+rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count)
+{
+    return share_rules(rules_of_conn(c, MAY_SUBSCRIBE), asked, asked_count);
+}
+
+struct readable
+rights_share_publishing(const struct conn *c, const struct str *asked, uint32_t asked_count)
+{
+    return share_rules(rules_of_conn(c, MAY_PUBLISH), asked, asked_count);
 }
 
 uint64_t

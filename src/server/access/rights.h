@@ -25,6 +25,9 @@ bool rights_allow_publish(const struct user *u, struct str client, struct str to
  * in `asked` match. */
 struct readable rights_share_reading(const struct conn *c, const struct str *asked,
                                      uint32_t asked_count);
+/* Does the same with the rules for publishing. */
+struct readable rights_share_publishing(const struct conn *c, const struct str *asked,
+                                        uint32_t asked_count);
 /* Returns a number that changes when a new alarm may have changed the client's rights to these
  * filters.  The result of a read on another thread is valid only if the number is unchanged. */
 uint64_t rights_reading_version(const struct conn *c, const struct str *asked,

@@ -433,7 +433,8 @@ choose_topics(struct range_job *job, const struct conn *c)
             may_read_all = false;
     }
     if (!may_read_all)
-        t->readable = rights_share_reading(c, t->asked->at, t->asked->count);
+        t->readable = (job->range.is_for_writer ? rights_share_publishing : rights_share_reading)(
+            c, t->asked->at, t->asked->count);
     t->visitor        = job->visitor;
     read->want        = is_wanted;
     read->want_ctx    = t;

@@ -33,6 +33,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
     [SECTION_MUTE]      = SECTION_RECORDS "mute/",
     [SECTION_TROUBLES]  = SECTION_RECORDS "troubles/",
+    [SECTION_POLICY]    = SECTION_RECORDS "policy/",
     [SECTION_RELEASE]   = SECTION_RECORDS "release/",
     [SECTION_UPGRADED]  = SECTION_RECORDS "upgraded/",
     [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
@@ -224,6 +225,7 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_RULES:
     case SECTION_CROSSED:
     case SECTION_TROUBLES:
+    case SECTION_POLICY:
     case SECTION_RELEASE:
     case SECTION_UPGRADED:
     case SECTION_RECORD_KINDS:

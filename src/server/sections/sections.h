@@ -13,6 +13,7 @@
  *     section/shared/HASH    a section that belongs to the cluster (shared.h)
  *     section/mute/HASH      the mutes of an alarm (automation/mutes.h)
  *     section/troubles/HASH  what is wrong with a broker (health/troubles.h)
+ *     section/policy/HASH    the default policy of a database (history/server/databases.h)
  *     section/release/HASH   the release of a member (older.h)
  *     section/upgraded/HASH  the same, for brokers that run 0.4.0
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
@@ -45,6 +46,7 @@ enum section_record_kind {
     SECTION_CROSSED,
     SECTION_MUTE,
     SECTION_TROUBLES,
+    SECTION_POLICY,
     SECTION_RELEASE,
     SECTION_UPGRADED,
     SECTION_AUTOMATON,
