@@ -337,6 +337,14 @@ put_details(const struct view *one, bool is_elsewhere)
         else
             printf("; its condition has not had a value\n");
     }
+    const struct json_value *since   = view_get(one, "no_value_since");
+    const struct json_value *lacking = view_get(one, "topics_without_value");
+    if (since && lacking && value_time &&
+        (!str_eq(lacking->raw, STR("0")) || !str_eq(since->raw, value_time->raw))) {
+        put_section("waiting", one);
+        put(": a topic has had no value since %.*s", since);
+        put("; topics that have failed: %.*s\n", lacking);
+    }
     if (error && error->kind == JSON_KIND_STRING) {
         put_section("last error", one);
         put(" at %.*s", view_get(one, "last_error_time"));

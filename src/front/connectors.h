@@ -41,7 +41,8 @@ struct connector_report {
     struct wall          last_error_time;
 
     /* Only for alarms. */
-    uint64_t    watched_topics;
+    uint64_t    watched_topics, topics_without_value;
+    struct wall no_value_since;  /* for the topic that has waited longest; 0: there is none */
     struct wall last_value_time; /* 0: the condition has not had a value */
 };
 

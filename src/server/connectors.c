@@ -65,6 +65,10 @@ connector_render(struct buf *out, const struct connector_report *r, struct str r
         render_count(out, "watched_topics", r->watched_topics);
         render_time_or_null(out, "last_value_time", r->last_value_time, r->last_value_time.ms != 0);
     }
+    if (r->no_value_since.ms != 0) {
+        render_time_or_null(out, "no_value_since", r->no_value_since, true);
+        render_count(out, "topics_without_value", r->topics_without_value);
+    }
     if (runner.n > 0)
         buf_sayf(out, ",\"runner\":%.*s", STR_ARG(runner));
     render(out, STR("}"));

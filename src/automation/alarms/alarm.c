@@ -14,6 +14,9 @@
  *
  * Two readings that both bring their own time are compared by that time instead (rows.h).
  *
+ * While a topic is missing (freshness.h), its state is "on" with the reason "no-data", whatever the
+ * wish is.  The wish lives on beneath that state, and decides again with the next fresh value.
+ *
  * A mute holds back the state "on".  A full disk holds back the state "off": "on" bypasses the disk
  * and waits in memory (core/unstored.h), where "off" would replace it before a hook has seen it. */
 #include "automation/alarms/automaton.h"
@@ -26,6 +29,7 @@
 #include "core/types/types_text.h"
 #include "automation/alarms/alarm_state.h"
 #include "front/render.h"
+#include "automation/alarms/freshness.h"
 #include "automation/alarms/join.h"
 #include "automation/expressions/expression_form.h"
 #include "automation/expressions/fields.h"
@@ -35,17 +39,16 @@
 
 /* The own time of the reading that has caused a state. */
 #define MEASURED_HEADER "alarm-measured: "
+/* The wish beneath a state with the reason "no-data" is ON. */
+#define HOLDS_HEADER "alarm-holds: 1\n"
+#define NO_DATA_REASON ",\"reason\":\"no-data\""
 #define OWN_SUBJECT "$SYS/sections/alarm/"
 #define TOO_LONG "a topic is too long or too deep to follow $alarms/NAME/: shorten it"
 
-enum {
-    SENTENCE_BYTES_MAX = 1024,
-    TITLE_BYTES_MAX    = 200,
-    LINK_BYTES_MAX     = 1000,
-    /* At a start, the length of a silence comes from the clocks of two brokers, which may be wrong.
-       So each device gets this long to report. */
-    START_GRACE_MS = 10000,
-};
+enum { SENTENCE_BYTES_MAX = 1024, TITLE_BYTES_MAX = 200, LINK_BYTES_MAX = 1000, DEVICES_MAX = 8 };
+
+/* A state is "on" if it has any of these bits. */
+enum reason { REASON_CONDITION = 1, REASON_NO_DATA = 2 };
 
 enum wish {
     WISH_NONE,
@@ -72,7 +75,8 @@ struct alarm_row {
     struct rank     state;
     /* The states that this broker has published and not yet read back.  They decide meanwhile. */
     uint32_t unread_count;
-    bool     is_on : 1, is_unread_on : 1, is_watched : 1;
+    unsigned reasons : 2, unread_reasons : 2;
+    bool     is_watched : 1;
     uint8_t  wish, hops;
 };
 
@@ -87,9 +91,9 @@ struct alarm {
 };
 
 struct alarm_options {
-    struct section_values topic;
+    struct section_values topic, device;
     const char           *when, *until, *message, *field, *title, *link;
-    uint64_t              for_ms, silent_ms, repeat_ms;
+    uint64_t              for_ms, silent_ms, no_data_ms, repeat_ms;
 };
 
 static struct details
@@ -122,10 +126,33 @@ is_own_subject(const struct automaton *a, struct str topic)
 
 /* ---- publishing ---- */
 
+static unsigned
+published_reasons(const struct alarm_row *r)
+{
+    return r->unread_count > 0 ? r->unread_reasons : r->reasons;
+}
+
 static bool
 counts_as_on(const struct alarm_row *r)
 {
-    return r->unread_count > 0 ? r->is_unread_on : r->is_on;
+    return published_reasons(r) & REASON_CONDITION;
+}
+
+/* Returns NULL unless the row's topic is missing. */
+static struct freshness *
+find_missing(const struct automaton *a, const struct alarm_row *r)
+{
+    struct freshness *f = freshness_find(a, rows_topic(&a->rows, &r->row));
+    return f && f->phase == FRESHNESS_MISSING ? f : NULL;
+}
+
+static bool
+is_state_wrong(const struct automaton *a, const struct alarm_row *r)
+{
+    bool is_missing = find_missing(a, r), says_missing = published_reasons(r) & REASON_NO_DATA;
+    if (is_missing || says_missing)
+        return is_missing != says_missing;
+    return r->wish != WISH_NONE && (r->wish == WISH_ON) != counts_as_on(r);
 }
 
 /* Returns the result of `message`, which the caller frees, or NULL. */
@@ -158,7 +185,13 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     const struct entry      last  = {.topic = topic, .wall = r->cause_time};
     char                   *own =
         is_on && a->silent_ms > 0 && !is_own_subject(a, topic) ? make_sentence(alarm, &last) : NULL;
-    if (is_on && (own || details_of(r).sentence))
+    struct str name = is_named(alarm, topic) ? alarm->title : topic;
+    if (find_missing(a, r))
+        buf_sayf(out, "%.*s has had no fresh value for %s.", STR_ARG(name),
+                 config_section_setting(a->section, "no-data")->value);
+    else if (!is_on && published_reasons(r) == REASON_NO_DATA && freshness_find(a, topic))
+        buf_sayf(out, "%.*s is reporting again.", STR_ARG(name));
+    else if (is_on && (own || details_of(r).sentence))
         buf_sayf(out, "%s", own ? own : details_of(r).sentence);
     else if (!bridge_rules_match(&a->rules, topic) && !is_own_subject(a, topic))
         buf_sayf(out, "The alarm %s no longer watches %.*s.", a->name, STR_ARG(topic));
@@ -199,14 +232,24 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
         render_string(&a->body, "title", alarm->title);
     if (alarm->link.n > 0)
         render_string(&a->body, "link", alarm->link);
-    render(&a->body, is_on && counts_as_on(r) ? STR(",\"reminder\":true}") : STR("}"));
+    render(&a->body, find_missing(a, r) ? STR(NO_DATA_REASON) : STR(""));
+    render(&a->body, is_on && !is_state_wrong(a, r) ? STR(",\"reminder\":true}") : STR("}"));
     buf_reset(&a->topic);
     buf_sayf(&a->topic, ALARM_TOPICS "%s/%.*s", a->name, STR_ARG(topic));
     buf_sayf(&a->headers,
              "content-type: application/json\n" RETAIN_HEADER ALARM_STAMP_HEADER "%llu\n",
              (unsigned long long)r->cause.lamport);
-    mark_text((struct mark){r->cause.stream, r->cause_seq}, cause);
-    if (r->cause_seq != 0)
+    const struct freshness *fresh = freshness_find(a, topic);
+    if (fresh)
+        buf_sayf(&a->headers, FRESH_HEADER "%llu\n%s",
+                 (unsigned long long)fresh->last.fresh_lamport,
+                 fresh->phase == FRESHNESS_MISSING && r->wish == WISH_ON ? HOLDS_HEADER : "");
+    /* A deletion finds a state by its cause, which a sensor that has only failed would lack. */
+    struct mark mark = fresh && r->cause.lamport == 0
+                           ? fresh->newest_mark
+                           : (struct mark){r->cause.stream, r->cause_seq};
+    mark_text(mark, cause);
+    if (mark.seq != 0)
         buf_sayf(&a->headers, ALARM_CAUSE_HEADER "%s\n", cause);
     if (details_of(r).measured_ms != 0)
         buf_sayf(&a->headers, MEASURED_HEADER "%lld\n", (long long)details_of(r).measured_ms);
@@ -226,16 +269,24 @@ find_mute_end_ms(const struct automaton *a, const struct alarm_row *r)
     return a->mute_end ? a->mute_end(a->ctx, rows_topic(&a->rows, &r->row)).ms : 0;
 }
 
-/* While the wish is ON, the row's timer is that of the next reminder. */
+/* While the wish is ON, the row's timer is that of the next reminder.  A missing topic uses the
+ * timer of its freshness instead, since the row's may be counting `for`. */
+static void
+set_state_timer(struct automaton *a, struct alarm_row *r, enum timer_kind kind, uint64_t wait_ms)
+{
+    struct freshness *f = find_missing(a, r);
+    rows_set_timer(f ? &a->freshness : &a->rows, f ? &f->row : &r->row, kind, a->now_ms + wait_ms);
+}
+
 static void
 restart_reminder(struct alarm *alarm, struct alarm_row *r)
 {
-    if (r->wish != WISH_ON)
+    struct freshness *missing = find_missing(&alarm->base, r);
+    if (!missing && r->wish != WISH_ON)
         return;
-    list_remove(&r->row.timer);
+    list_remove(missing ? &missing->row.timer : &r->row.timer);
     if (alarm->repeat_ms > 0)
-        rows_set_timer(&alarm->base.rows, &r->row, TIMER_REPEAT,
-                       alarm->base.now_ms + alarm->repeat_ms);
+        set_state_timer(&alarm->base, r, TIMER_REPEAT, alarm->repeat_ms);
 }
 
 /* Two brokers that correct the same state for the same reason use the same key.  If that key
@@ -243,23 +294,31 @@ restart_reminder(struct alarm *alarm, struct alarm_row *r)
 static void
 publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
 {
-    struct automaton *a        = &alarm->base;
-    bool              wants_on = r->wish == WISH_ON;
-    char              key[AUTOMATON_KEY_BYTES];
+    struct automaton       *a       = &alarm->base;
+    const struct freshness *fresh   = freshness_find(a, rows_topic(&a->rows, &r->row));
+    const struct freshness *missing = find_missing(a, r);
+    unsigned                reasons =
+        (r->wish == WISH_ON ? REASON_CONDITION : 0u) | (missing ? REASON_NO_DATA : 0u);
+    bool wants_on = reasons != 0;
+    char key[AUTOMATON_KEY_BYTES];
     /* An "off" that was held back has used up the row's timer. */
     if (r->wish == WISH_WAIT && r->row.due_ms <= a->now_ms)
         rows_set_timer(&a->rows, &r->row, TIMER_MAIN, a->now_ms + a->silent_ms + alarm->for_ms);
     if (wants_on ? find_mute_end_ms(a, r) > a->wall.ms : a->is_disk_full)
         return;
     restart_reminder(alarm, r);
-    write_state(alarm, r, wants_on, wants_on ? details_of(r).on_since : since);
+    write_state(alarm, r, wants_on,
+                missing    ? missing->missing_since
+                : wants_on ? details_of(r).on_since
+                           : since);
     if (topic_problem(buf_str(&a->topic))) {
         automaton_complain(a, TOO_LONG, rows_topic(&a->rows, &r->row));
         return;
     }
-    snprintf(key, sizeof key, "alarm %016llx %d %llx-%llx %llx-%llx %llx",
-             (unsigned long long)hash64(buf_str(&a->topic)), wants_on,
-             (unsigned long long)r->cause.lamport, (unsigned long long)r->cause.stream,
+    snprintf(key, sizeof key, "alarm %016llx %u %llx-%llx %llx-%llx %llx",
+             (unsigned long long)hash64(buf_str(&a->topic)) +
+                 (fresh ? fresh->last.fresh_lamport : 0),
+             reasons, (unsigned long long)r->cause.lamport, (unsigned long long)r->cause.stream,
              (unsigned long long)r->state.lamport, (unsigned long long)r->state.stream,
              (unsigned long long)a->deletions_version);
     const struct publish_args args = {.topic       = buf_str(&a->topic),
@@ -270,14 +329,8 @@ publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
     if (a->publish(a->ctx, &args) != ERR_OK)
         return;
     r->unread_count++;
-    r->is_unread_on               = wants_on;
+    r->unread_reasons             = reasons & 3;
     change_details(r)->state_time = a->wall;
-}
-
-static bool
-is_state_wrong(const struct alarm_row *r)
-{
-    return r->wish != WISH_NONE && (r->wish == WISH_ON) != counts_as_on(r);
 }
 
 /* ---- readings ---- */
@@ -310,8 +363,10 @@ note_value(struct automaton *a, const struct entry *e)
 static enum wish
 judge_reading(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
-    struct expression_result when = expression_run(alarm->when, e, &alarm->base.failures);
-    if (!when.is_null)
+    struct expression_result when = alarm->base.join
+                                        ? expression_run(alarm->when, e, &alarm->base.failures)
+                                        : alarm->base.verdict;
+    if (expression_has_value(&when))
         note_value(&alarm->base, e);
     if (when.number != 0)
         return alarm->for_ms == 0 || r->wish == WISH_ON || counts_as_on(r) ? WISH_ON : WISH_WAIT;
@@ -330,8 +385,9 @@ note_key(const struct alarm *alarm, struct str topic)
 static bool
 is_sign_of_life(const struct alarm *alarm, const struct entry *e)
 {
-    return alarm->field.n == 0 ||
-           fields_find(alarm->base.fields, e->body, alarm->field, &(struct field_text){0});
+    struct field_text field;
+    return alarm->field.n == 0 || (fields_find(alarm->base.fields, e->body, alarm->field, &field) &&
+                                   !fields_is_placeholder(field.text));
 }
 
 /* A message without the field does not end a silence.  But after a start, the newest message may
@@ -399,17 +455,17 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
         r->cause_time.ms = notes_get(&a->notes, note_key(alarm, e->topic));
     if (a->silent_ms == 0 && wish != WISH_OFF)
         change_details(r)->sentence = make_sentence(alarm, e);
-    if (is_state_wrong(r))
+    if (is_state_wrong(a, r))
         publish_wish(alarm, r, since);
 }
 
 /* ---- states ---- */
 
 static void
-set_state(struct automaton *a, struct alarm_row *r, bool is_on, struct rank rank)
+set_state(struct automaton *a, struct alarm_row *r, unsigned reasons, struct rank rank)
 {
-    a->on_count = a->on_count - r->is_on + is_on;
-    r->is_on    = is_on;
+    a->on_count = a->on_count - (r->reasons != 0) + (reasons != 0);
+    r->reasons  = reasons & 3;
     r->state    = rank;
 }
 
@@ -444,6 +500,28 @@ read_cause(const struct alarm_row *r, const struct entry *e, struct entry *cause
     return (struct age){rank_of(cause), (int64_t)measured_ms};
 }
 
+/* The texts of a state have their quotes escaped, so they cannot pose as its reason. */
+static unsigned
+read_reasons(const struct entry *e)
+{
+    if (!alarm_state_is_on(e->body))
+        return 0;
+    if (!str_holds(e->body, STR(NO_DATA_REASON)))
+        return REASON_CONDITION;
+    return REASON_NO_DATA |
+           (headers_have_line(e->headers, STR(HOLDS_HEADER)) ? REASON_CONDITION : 0u);
+}
+
+static struct wall
+read_since(const struct automaton *a, const struct entry *e)
+{
+    struct field_text field;
+    struct wall       since;
+    bool              has_since = fields_find(a->fields, e->body, STR("since"), &field) &&
+                     when_parse(field.text, a->wall, &since);
+    return has_since ? since : e->wall;
+}
+
 /* A state that is read back has no news.  Its cause might even seem newer than the wish, because
  * readings with and without their own times have no common order. */
 static void
@@ -453,36 +531,38 @@ take_state(struct automaton *a, const struct entry *e, bool is_from_log)
     struct str        topic = alarm_topic_strip(e->topic);
     struct alarm_row *r =
         topic.n > 0 && headers_have_retain(e->headers) ? automaton_row(a, topic) : NULL;
-    struct entry      cause;
-    struct field_text since;
+    struct entry cause;
     if (!r)
         return;
-    bool is_read_back = is_from_log && str_eq(e->origin, a->origin) && r->unread_count > 0;
-    bool is_on = alarm_state_is_on(e->body), is_newest = rank_compare(rank_of(e), r->state) > 0;
+    bool     is_read_back = is_from_log && str_eq(e->origin, a->origin) && r->unread_count > 0;
+    unsigned reasons      = read_reasons(e);
+    bool     is_on = reasons & REASON_CONDITION, is_newest = rank_compare(rank_of(e), r->state) > 0;
     r->unread_count -= is_read_back;
     if (is_newest)
-        set_state(a, r, is_on, rank_of(e));
+        set_state(a, r, reasons, rank_of(e));
+    if (is_newest && !is_read_back)
+        freshness_recall(a, topic, e,
+                         reasons & REASON_NO_DATA ? read_since(a, e) : (struct wall){0});
     if (is_newest && r->unread_count == 0)
         change_details(r)->state_time = e->wall;
     struct age age        = read_cause(r, e, &cause);
     int        order      = is_read_back ? -1 : age_compare(age, age_of_cause(r));
     bool       is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
-    if (is_on && !is_read_back && (is_newest || order > 0) &&
-        !(fields_find(a->fields, e->body, STR("since"), &since) &&
-          when_parse(since.text, a->wall, &change_details(r)->on_since)))
-        change_details(r)->on_since = e->wall;
+    if (is_on && !is_read_back && (is_newest || order > 0))
+        change_details(r)->on_since = read_since(a, e);
     bool is_own = a->section && is_own_subject(a, topic);
     if (!is_own && !bridge_rules_match(&a->rules, topic)) {
         set_wish(r, WISH_OFF, &cause, age);
     } else if (order > 0) {
         set_wish(r, is_on ? WISH_ON : WISH_OFF, &cause, age);
-        change_details(r)->sentence =
-            is_on && (is_own || a->silent_ms == 0) ? read_sentence(e->body) : NULL;
+        change_details(r)->sentence = reasons == REASON_CONDITION && (is_own || a->silent_ms == 0)
+                                          ? read_sentence(e->body)
+                                          : NULL;
     } else if (is_waiting && counts_as_on(r) && (a->silent_ms == 0 || order == 0)) {
         r->wish = WISH_ON; /* another broker has waited long enough */
         list_remove(&r->row.timer);
     }
-    if (is_state_wrong(r))
+    if (is_state_wrong(a, r))
         publish_wish(alarm, r, a->wall);
     else if (!is_read_back && !a->is_starting)
         restart_reminder(alarm, r);
@@ -502,26 +582,27 @@ time_left_ms(uint64_t length_ms, int64_t past_ms)
 static void
 begin_timers(struct automaton *a, const struct uptime *uptime)
 {
-    const struct alarm *alarm    = (const struct alarm *)a;
-    uint64_t            grace_ms = a->silent_ms < START_GRACE_MS ? a->silent_ms : START_GRACE_MS;
-    size_t              at       = 0;
+    const struct alarm *alarm = (const struct alarm *)a;
+    size_t              at    = 0;
+    freshness_begin(a, uptime);
     for (struct alarm_row *r; (r = map_next(&a->rows.by_topic, &at));) {
+        const struct freshness *missing  = find_missing(a, r);
+        bool                    wants_on = missing || r->wish == WISH_ON;
+        int64_t                 state_ms = details_of(r).state_time.ms;
         if (r->wish == WISH_UNTIMED) {
-            uint64_t left_ms =
-                time_left_ms(a->silent_ms, (int64_t)uptime_since(uptime, r->cause_time.ms));
             r->wish = WISH_WAIT;
             rows_set_timer(&a->rows, &r->row, TIMER_MAIN,
-                           a->now_ms + (left_ms > grace_ms ? left_ms : grace_ms));
-        } else if (is_state_wrong(r) ||
-                   (r->wish == WISH_ON && details_of(r).state_time.ms < find_mute_end_ms(a, r))) {
-            rows_set_timer(&a->rows, &r->row, TIMER_SOON, a->now_ms);
-        } else if (r->wish == WISH_ON && alarm->repeat_ms > 0 && list_is_empty(&r->row.timer)) {
-            rows_set_timer(&a->rows, &r->row, TIMER_REPEAT,
-                           a->now_ms + time_left_ms(alarm->repeat_ms,
-                                                    a->wall.ms - details_of(r).state_time.ms));
+                           a->now_ms + uptime_left_ms(uptime, r->cause_time.ms, a->silent_ms));
+        } else if (is_state_wrong(a, r) || (wants_on && state_ms < find_mute_end_ms(a, r))) {
+            set_state_timer(a, r, TIMER_SOON, 0);
+        } else if (wants_on && alarm->repeat_ms > 0 &&
+                   list_is_empty(missing ? &missing->row.timer : &r->row.timer)) {
+            set_state_timer(a, r, TIMER_REPEAT,
+                            time_left_ms(alarm->repeat_ms, a->wall.ms - state_ms));
         }
     }
     rows_sort(&a->rows);
+    rows_sort(&a->freshness);
 }
 
 static void
@@ -530,12 +611,26 @@ fire_timer(struct automaton *a, struct row *row)
     struct alarm     *alarm = (struct alarm *)a;
     struct alarm_row *r     = (struct alarm_row *)row;
     list_remove(&row->timer);
-    if (r->wish == WISH_WAIT && !counts_as_on(r)) {
+    if (r->wish == WISH_WAIT && !is_state_wrong(a, r)) {
         r->wish                     = WISH_ON;
         change_details(r)->on_since = a->wall;
     }
-    if (r->wish == WISH_ON || is_state_wrong(r))
+    if ((r->wish == WISH_ON && !find_missing(a, r)) || is_state_wrong(a, r))
         publish_wish(alarm, r, a->wall);
+}
+
+void
+alarm_follow_freshness(struct automaton *a, struct row *row, bool is_due)
+{
+    struct freshness *f = (struct freshness *)row;
+    struct alarm_row *r = automaton_row(a, rows_topic(&a->freshness, row));
+    if (is_due) {
+        list_remove(&row->timer);
+        f->missing_since = f->phase == FRESHNESS_MISSING ? f->missing_since : a->wall;
+        f->phase         = FRESHNESS_MISSING;
+    }
+    if (r && (is_due || is_state_wrong(a, r)))
+        publish_wish((struct alarm *)a, r, a->wall);
 }
 
 /* ---- blindness ---- */
@@ -545,14 +640,17 @@ fire_timer(struct automaton *a, struct row *row)
 uint64_t
 alarm_count_overdue(const struct automaton *a, struct str *topic)
 {
-    uint64_t count = 0;
-    LIST_EACH(node, &a->rows.suspended)
+    const struct rows *rows  = a->no_data_ms > 0 ? &a->freshness : &a->rows;
+    uint64_t           count = 0;
+    LIST_EACH(node, &rows->suspended)
     {
-        const struct alarm_row *r = LIST_OF(node, struct alarm_row, row.timer);
-        bool                    is_overdue =
-            r->row.due_ms <= a->now_ms || r->cause_time.ms <= a->wall.ms - (int64_t)a->silent_ms;
+        const struct row *row      = LIST_OF(node, struct row, timer);
+        int64_t           heard_ms = a->no_data_ms > 0 ? ((const struct freshness *)row)->last.ms
+                                                       : ((const struct alarm_row *)row)->cause_time.ms;
+        bool              is_overdue =
+            row->due_ms <= a->now_ms || heard_ms <= a->wall.ms - (int64_t)automaton_silence_ms(a);
         if (is_overdue && count++ == 0)
-            *topic = rows_topic(&a->rows, &r->row);
+            *topic = rows_topic(rows, row);
     }
     return count;
 }
@@ -576,7 +674,7 @@ alarm_report_itself(struct automaton *a, struct str sentence, uint64_t lamport)
     set_wish(r, wish, &cause, (struct age){rank_of(&cause), 0});
     if (wish == WISH_ON)
         change_details(r)->sentence = memcpy(mem_new(sentence.n + 1), sentence.p, sentence.n);
-    if (is_state_wrong(r))
+    if (is_state_wrong(a, r))
         publish_wish((struct alarm *)a, r, a->wall);
 }
 
@@ -591,9 +689,10 @@ forget_row(struct automaton *a, struct row *row, const struct deletions *deletio
                                   .wall  = r->cause_time,
                                   .topic = rows_topic(&a->rows, row)};
     bool               is_gone =
-        !deletions || (r->cause_seq != 0 ? deletions_cover(deletions, &reading)
-                                         : r->is_on && deletions_concern(deletions, reading.topic));
-    set_state(a, r, false, (struct rank){0});
+        !deletions ||
+        (r->cause_seq != 0 ? deletions_cover(deletions, &reading)
+                           : r->reasons != 0 && deletions_concern(deletions, reading.topic));
+    set_state(a, r, 0, (struct rank){0});
     for (uint32_t i = 0; r->details && i < ((struct alarm *)a)->quoted_count; i++) {
         if (!deletions_concern(deletions, buf_str(&a->others.at[i].topic)))
             continue;
@@ -655,6 +754,11 @@ const struct section_option alarm_option_table[] = {
      .help = "The alarm clears when this is true; by default, when its condition is false."},
     {"for", SECTION_TIME, AT(for_ms), .since = RELEASE_0_4_0, .least = "0", .most = "365d",
      .help = "The condition has to hold for this long, such as 5m."},
+    {"no-data", SECTION_TIME, AT(no_data_ms), .since = RELEASE_0_5_0, .least = "100ms",
+     .most = "365d", .help = "The alarm also fires when it has had no fresh value for this long."},
+    {"device", SECTION_REPEATED, AT(device), .since = RELEASE_0_5_0, .check = check_topic,
+     .refuses_list = true,
+     .help = "For a sensor that reports only changes: topics whose messages keep its value fresh."},
     {"silent", SECTION_TIME, AT(silent_ms), .since = RELEASE_0_4_0, .least = "100ms",
      .most = "365d", .help = "The alarm fires when a topic has had no message for this long."},
     {"field", SECTION_TEXT, AT(field), .since = RELEASE_0_4_0,
@@ -682,6 +786,34 @@ read_message(struct alarm *alarm, const char *text, struct buf *problem)
     if (!expression_form_is_prose(str_of(text)))
         return ERR_INVALID;
     problem->n = problem_bytes;
+    return ERR_OK;
+}
+
+/* A message of another topic has to belong to exactly one of the watched topics. */
+static enum err
+read_no_data(struct automaton *a, const struct alarm_options *o, struct buf *problem)
+{
+    if (o->no_data_ms > 0 && o->silent_ms > 0)
+        return config_section_refuse(a->section, "no-data", problem,
+                                     "it belongs to `when`, and not to `silent`: remove it");
+    if (o->device.count > 0 && o->no_data_ms == 0)
+        return config_section_refuse(a->section, "device", problem,
+                                     "it belongs to `no-data`: add a line such as no-data = 1d");
+    if (o->device.count > DEVICES_MAX)
+        return config_section_refuse(a->section, "device", problem,
+                                     "it may be given at most %d times: use wildcards",
+                                     DEVICES_MAX);
+    for (uint32_t i = 0; i < o->device.count; i++) {
+        bool has_subject = o->topic.count == 1 && filter_is_literal(str_of(o->topic.at[0]));
+        for (uint32_t k = 0; k < o->topic.count; k++)
+            has_subject |= strcmp(o->topic.at[k], o->device.at[i]) == 0;
+        if (!has_subject)
+            return config_section_refuse(a->section, "device", problem,
+                                         "the alarm watches several topics, so it must equal a "
+                                         "line `topic`: give each device an alarm of its own");
+        automaton_add_filter(&a->devices, str_of(o->device.at[i]));
+    }
+    a->no_data_ms = o->no_data_ms;
     return ERR_OK;
 }
 
@@ -729,7 +861,7 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     alarm->link          = str_of(o.link);
     alarm->fixed_message = o.message;
     alarm->condition     = alarm->when ? o.when : config_section_setting(section, "silent")->value;
-    return ERR_OK;
+    return read_no_data(a, &o, problem);
 }
 
 static void
@@ -776,6 +908,7 @@ alarm_update_notes(struct automaton *a)
         if (ms != 0)
             automaton_note_in_advance(a, note_key(alarm, rows_topic(&a->rows, &r->row)), ms);
     }
+    freshness_update_notes(a);
 }
 
 const struct automaton_kind alarm_kind = {

@@ -6,6 +6,7 @@
 #include "core/topics/alarm_topic.h"
 #include "front/past.h"
 #include "front/take.h"
+#include "automation/alarms/freshness.h"
 #include "automation/alarms/mutes.h"
 #include "server/core_access.h"
 #include "automation/alarms/task.h"
@@ -177,12 +178,11 @@ update_alarm_topics(struct server *s)
 static void
 write_record(struct section *x, bool is_urgent)
 {
-    struct automaton *a    = x->automaton;
-    struct buf        body = {0};
-    uint64_t          save_ms =
-        a->silent_ms / 4 > UPTIME_SAVE_MS_MIN ? a->silent_ms / 4 : UPTIME_SAVE_MS_MIN;
+    struct automaton *a       = x->automaton;
+    struct buf        body    = {0};
+    uint64_t          save_ms = automaton_silence_ms(a) / 4;
     buf_sayf(&body, "%s %s\n", a->kind->name, a->name);
-    if (a->silent_ms > 0 && x->task)
+    if (automaton_silence_ms(a) > 0 && x->task)
         uptime_write(task_uptime(x->task), &body);
     if (!x->task)
         notes_read(&a->notes, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(a))));
@@ -191,7 +191,8 @@ write_record(struct section *x, bool is_urgent)
     notes_write(&a->notes, &body);
     write_reads(x->server, label_of(a), &body);
     sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
-    x->save_at = mono_after(server_now(x->server), save_ms);
+    x->save_at = mono_after(server_now(x->server),
+                            save_ms > UPTIME_SAVE_MS_MIN ? save_ms : UPTIME_SAVE_MS_MIN);
     buf_fini(&body);
 }
 
@@ -289,6 +290,9 @@ fill_report(void *ctx, struct connector_report *report)
                                   .alarms_on       = a->on_count,
                                   .watched_topics  = a->watched_count,
                                   .last_value_time = a->last_value_time};
+    freshness_count(x->automaton);
+    report->no_value_since       = a->census.oldest;
+    report->topics_without_value = a->census.lacking_count;
     if (x->task)
         task_report(x->task, report);
 }

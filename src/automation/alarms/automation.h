@@ -9,7 +9,7 @@
  * removed while its broker is down.  So each section has a record:
  *
  *     alarm warm                       its kind and name
- *     up 1767366245000 1767369845000   for `silent`; see uptime.h
+ *     up 1767366245000 1767369845000   for `silent` and `no-data`; see uptime.h
  *     note 5f0c6a1b2d3e4f50 17673...   see notes.h
  *     reads home/heating               the alarm reads this other topic, or did so once
  *     removed                          the alarm is gone, but its states keep their rights

@@ -7,6 +7,7 @@
 #include "base/trace.h"
 #include "core/topics/filter.h"
 #include "history/decode/reading.h"
+#include "automation/alarms/freshness.h"
 #include "automation/alarms/join.h"
 #include "server/config/config.h"
 #include "automation/expressions/fields.h"
@@ -35,6 +36,7 @@ automaton_new(const struct automaton_kind *kind, struct str name, size_t bytes, 
     a->rules.at = a->rule;
     memcpy(a->name, name.p, name.n);
     rows_init(&a->rows, row_bytes);
+    rows_init(&a->freshness, sizeof(struct freshness));
     return a;
 }
 
@@ -78,6 +80,10 @@ automaton_choose_inputs(struct automaton *a)
         automaton_add_filter(&a->inputs, a->rule[i].from);
         automaton_add_filter(&a->surveyed, a->rule[i].from);
     }
+    for (uint32_t i = 0; a->devices && i < a->devices->count; i++) {
+        automaton_add_filter(&a->inputs, a->devices->at[i]);
+        automaton_add_filter(&a->surveyed, a->devices->at[i]);
+    }
     for (uint32_t i = 0; i < a->others.count; i++)
         automaton_add_filter(&a->inputs, buf_str(&a->others.at[i].topic));
     a->join = a->others.count > 0 ? join_new() : NULL;
@@ -97,6 +103,7 @@ automaton_free(struct automaton *a)
     blob_drop(a->inputs);
     blob_drop(a->outputs);
     blob_drop(a->surveyed);
+    blob_drop(a->devices);
     buf_fini(&a->topic);
     buf_fini(&a->headers);
     buf_fini(&a->body);
@@ -119,13 +126,17 @@ automaton_take(struct automaton *a, const struct entry *e, enum occasion occasio
     join_take_other(a, e);
     if (filters_match(a->outputs, e->topic))
         a->kind->recall(a, e, true);
-    if (!bridge_rules_match(&a->rules, e->topic))
-        return;
-    a->hops = automaton_hops(e);
-    if (a->join)
-        join_take_own(a, e, occasion);
-    else
-        a->kind->take(a, e, occasion);
+    bool is_watched = bridge_rules_match(&a->rules, e->topic);
+    if (is_watched && a->condition)
+        a->verdict =
+            a->join ? join_try_condition(a, e) : expression_run(a->condition, e, &a->failures);
+    struct freshness *revived = a->condition ? freshness_take(a, e, is_watched) : NULL;
+    if (is_watched) {
+        a->hops = automaton_hops(e);
+        (a->join ? join_take_own : a->kind->take)(a, e, occasion);
+    }
+    if (revived)
+        alarm_follow_freshness(a, &revived->row, false);
 }
 
 static struct str
@@ -137,17 +148,35 @@ find_time_field(const struct config *config, struct str topic)
     return STR("");
 }
 
-struct age
-automaton_age(const struct automaton *a, const struct entry *e)
+static int64_t
+find_measured_ms(const struct automaton *a, const struct entry *e)
 {
     struct field_text time = {automaton_header(e, "meta-measured: "), false};
     struct str        path = time.text.n == 0 ? find_time_field(a->config, e->topic) : STR("");
     int64_t           ms   = 0;
-    bool              is_believed =
-        (time.text.n > 0 || (path.n > 0 && fields_find(a->fields, e->body, path, &time))) &&
-        reading_parse_time(time.text, &ms) && ms - MEASURED_AHEAD_MS_MAX <= e->wall.ms &&
-        ms + MEASURED_BEHIND_MS_MAX >= e->wall.ms;
-    return (struct age){rank_of(e), is_believed ? ms : 0};
+    bool has_time = time.text.n > 0 || (path.n > 0 && fields_find(a->fields, e->body, path, &time));
+    return has_time && reading_parse_time(time.text, &ms) ? ms : 0;
+}
+
+int64_t
+automaton_own_time_ms(const struct automaton *a, const struct entry *e)
+{
+    int64_t ns;
+    return reading_find_point_time(e, &ns) ? ns / 1000000 : find_measured_ms(a, e);
+}
+
+bool
+automaton_believes(const struct entry *e, int64_t own_ms)
+{
+    return own_ms <= e->wall.ms + MEASURED_AHEAD_MS_MAX &&
+           own_ms >= e->wall.ms - MEASURED_BEHIND_MS_MAX;
+}
+
+struct age
+automaton_age(const struct automaton *a, const struct entry *e)
+{
+    int64_t ms = find_measured_ms(a, e);
+    return (struct age){rank_of(e), automaton_believes(e, ms) ? ms : 0};
 }
 
 void
@@ -222,15 +251,40 @@ void
 automaton_forget(struct automaton *a, const struct deletions *deletions)
 {
     rows_remove_if(&a->rows, forget_row, &(struct forgetting){a, deletions});
+    freshness_forget(a, deletions);
     if (a->join)
         join_forget(a, deletions);
     a->has_begun &= deletions != NULL;
 }
 
+static struct row *
+find_first_timer(const struct automaton *a)
+{
+    struct row *own = rows_first(&a->rows), *fresh = rows_first(&a->freshness);
+    return !own || (fresh && fresh->due_ms < own->due_ms) ? fresh : own;
+}
+
 uint64_t
 automaton_due_ms(const struct automaton *a)
 {
-    return rows_first(&a->rows) && !a->is_starting ? rows_first(&a->rows)->due_ms : ROWS_NEVER;
+    const struct row *row = find_first_timer(a);
+    return row && !a->is_starting ? row->due_ms : ROWS_NEVER;
+}
+
+void
+automaton_fire(struct automaton *a)
+{
+    struct row *row = find_first_timer(a);
+    if (row == rows_first(&a->rows))
+        a->kind->fire(a, row);
+    else
+        alarm_follow_freshness(a, row, true);
+}
+
+uint64_t
+automaton_silence_ms(const struct automaton *a)
+{
+    return a->silent_ms + a->no_data_ms;
 }
 
 void *

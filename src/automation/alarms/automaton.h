@@ -69,6 +69,13 @@ struct automaton_kind {
 extern const struct automaton_kind alarm_kind, republish_kind;
 extern const struct section_option alarm_option_table[], republish_option_table[];
 
+/* What the status says about the values of an alarm's topics (freshness.h). */
+struct value_census {
+    struct wall oldest;        /* the last value of the topic that has waited longest, or 0 */
+    uint64_t    lacking_count; /* topics that are missing, or whose sensor has failed */
+    uint64_t    due_ms;        /* of the next count */
+};
+
 /* Each kind begins its own struct with this one. */
 struct automaton {
     const struct automaton_kind *kind;
@@ -77,8 +84,9 @@ struct automaton {
     struct bridge_rule           rule[FILTERS_MAX];
     struct bridge_rules          rules; /* the lines `topic` */
     struct filters              *inputs;
-    struct filters              *outputs, *surveyed; /* NULL: there is nothing to read */
-    uint64_t                     silent_ms;          /* 0: the automaton needs no uptime */
+    struct filters              *outputs, *surveyed;    /* NULL: there is nothing to read */
+    struct filters              *devices;               /* the lines `device`, or NULL */
+    uint64_t                     silent_ms, no_data_ms; /* at most one is set */
     struct other_fields          others;
     struct join                 *join;      /* NULL without other fields */
     struct expression           *condition; /* borrowed: the `when` of an alarm, or NULL */
@@ -96,12 +104,15 @@ struct automaton {
     uint64_t             deletions_version;
     bool                 is_starting, is_disk_full;
 
-    struct rows  rows;
+    struct expression_result verdict; /* of `condition` for the present message */
+    struct value_census      census;
+
+    struct rows  rows, freshness;
     struct notes notes;
-    bool         has_begun;       /* the rows have been through a whole start */
-    uint8_t      hops;            /* the sections that the present message has passed */
-    uint64_t     watched_count;   /* topics of which an alarm has had a message */
-    struct wall  last_value_time; /* of the last message for which its condition was not NULL */
+    bool         has_begun;            /* the rows have been through a whole start */
+    uint8_t      hops;                 /* the sections that the present message has passed */
+    uint64_t     watched_count;        /* topics of which an alarm has had a message */
+    struct wall  last_value_time;      /* of the last message for which its condition had a value */
     uint64_t     on_count, held_count; /* alarms that are on; messages that `every` holds back */
     struct failure_tally failures;
     const char          *warned[4];            /* the problems that have been logged */
@@ -119,12 +130,18 @@ void automaton_take(struct automaton *a, const struct entry *e, enum occasion oc
 void automaton_forget(struct automaton *a, const struct deletions *deletions);
 /* Returns the time at which fire() is due, or ROWS_NEVER. */
 uint64_t automaton_due_ms(const struct automaton *a);
+/* Handles the timer that is due first. */
+void automaton_fire(struct automaton *a);
+/* Returns `silent` or `no-data`.  With 0, the automaton needs neither uptime nor hearing. */
+uint64_t automaton_silence_ms(const struct automaton *a);
+/* Publishes the state for a row of `freshness` whose timer is due, or that has a value again. */
+void alarm_follow_freshness(struct automaton *a, struct row *row, bool is_due);
 /* Returns an alarm that matches no topic, and so ends the states that it recalls. */
 struct automaton *alarm_new_removed(struct str name);
 /* Notes what a later message could hide from the next start: the own times of the newest readings,
  * or when each topic last had the field.  Call it before the notes are saved. */
 void alarm_update_notes(struct automaton *a);
-/* Counts the suspended topics whose last message is older than `silent`, and names one of them. */
+/* Counts the suspended topics that have been silent for too long, and names one of them. */
 uint64_t alarm_count_overdue(const struct automaton *a, struct str *topic);
 /* Switches the state of blindness.h on, or off if the sentence is empty. */
 void alarm_report_itself(struct automaton *a, struct str sentence, uint64_t lamport);
@@ -156,6 +173,10 @@ struct forgetting {
     const struct deletions *deletions;
 };
 
+/* Returns the time that a reading or a point claims, or 0. */
+int64_t automaton_own_time_ms(const struct automaton *a, const struct entry *e);
+/* Returns true if an own time is close enough to the message's time. */
+bool       automaton_believes(const struct entry *e, int64_t own_ms);
 struct age automaton_age(const struct automaton *a, const struct entry *e);
 /* Compares a reading with the newest one of its topic so far, like age_compare().  It notes a
  * reading that loses only by its own time, so that this also loses after the next start. */

@@ -46,10 +46,11 @@ find_line_flaw(const struct config *config, const struct config_section *section
 {
     const struct automaton_kind *kind = automaton_kind_of(section->kind);
     struct str                   name = str_of(line->name), value = str_of(line->value);
-    /* Live readings reach `when`, but `silent` has to find a dead device after a start. */
-    if (kind && str_eq(name, STR("topic")))
-        return find_topic_flaw(config, config_section_setting(section, "silent") != NULL, value,
-                               advice);
+    /* Live readings reach `when`, but a silence has to be measured across a start. */
+    bool needs_store =
+        config_section_setting(section, "silent") || config_section_setting(section, "no-data");
+    if (kind && (str_eq(name, STR("topic")) || str_eq(name, STR("device"))))
+        return find_topic_flaw(config, needs_store, value, advice);
     if (str_eq(name, STR("field")) && expression_types_path_flaw(value)) {
         buf_sayf(advice, "%s", expression_types_path_flaw(value));
         return true;

@@ -91,9 +91,8 @@ drop_message(struct join *j, struct entry **message)
     *message = NULL;
 }
 
-/* Failures do not count here, because the alarm runs the condition, too. */
-static struct expression_result
-try_condition(struct automaton *a, const struct entry *e)
+struct expression_result
+join_try_condition(struct automaton *a, const struct entry *e)
 {
     return expression_run(a->condition, e, &(struct failure_tally){0});
 }
@@ -102,7 +101,7 @@ try_condition(struct automaton *a, const struct entry *e)
 static void
 retire_message(struct automaton *a, struct kept_row *row, const struct entry *e)
 {
-    bool lacks_field = a->condition && !automaton_is_clearing(e) && try_condition(a, e).lacks_field;
+    bool lacks_field = a->condition && !automaton_is_clearing(e) && a->verdict.lacks_field;
     if (!lacks_field) {
         drop_message(a->join, &row->complete);
     } else if (!row->lacks_field) {
@@ -156,7 +155,7 @@ join_take_stale(struct automaton *a)
         return false;
     list_remove(&row->row.timer);
     const struct entry *e = row->message;
-    if (row->complete && (!e || try_condition(a, e).is_null))
+    if (row->complete && (!e || join_try_condition(a, e).is_null))
         e = row->complete;
     if (e && (a->kind == &alarm_kind || !automaton_is_clearing(e))) {
         uint8_t hops = automaton_hops(e);

@@ -21,6 +21,8 @@ struct join *join_new(void);
 void join_take_other(struct automaton *a, const struct entry *e);
 /* Keeps a message of one of the section's own topics, and passes it on to the kind. */
 void join_take_own(struct automaton *a, const struct entry *e, enum occasion occasion);
+/* Runs the condition without counting a failure, because the alarm runs it, too. */
+struct expression_result join_try_condition(struct automaton *a, const struct entry *e);
 /* Passes one stale message on.  Returns false if there is none, or no join. */
 bool join_take_stale(struct automaton *a);
 /* Calls automaton_note_in_advance() for the own and the other topics. */

@@ -6,10 +6,11 @@
 
 #define PREFIX "note "
 
-struct note {
-    uint64_t key;
-    int64_t  ms;
-};
+struct note *
+notes_find(const struct notes *all, uint64_t key)
+{
+    return map_get(&all->by_key, key);
+}
 
 int64_t
 notes_get(const struct notes *all, uint64_t key)
@@ -28,7 +29,7 @@ notes_set(struct notes *all, uint64_t key, int64_t ms)
         return false;
     if (!note)
         map_add(&all->by_key, key, note = mem_new(sizeof *note));
-    *note = (struct note){key, ms};
+    *note = (struct note){.key = key, .ms = ms};
     if (ms == 0) {
         map_remove(&all->by_key, key, note);
         mem_free(note);
@@ -45,20 +46,34 @@ notes_drop(struct notes *all, uint64_t key)
     all->has_changed = had_changed;
 }
 
+static uint64_t
+take_number(struct str *words)
+{
+    uint64_t number;
+    return str_to_u64(str_take_until(words, ' '), &number) ? number : 0;
+}
+
 void
 notes_read(struct notes *all, struct str lines)
 {
     size_t   at = 0;
-    uint64_t key, ms;
+    uint64_t key;
     for (struct note *note; (note = map_next(&all->by_key, &at));)
         mem_free(note);
     map_fini(&all->by_key);
     map_init(&all->by_key);
-    for (struct str line; text_next_line(&lines, &line);)
-        if (str_starts(line, STR(PREFIX)) &&
-            str_to_u64(str_cut(line, strlen(PREFIX) + DIGITS_HEX64 + 1, line.n), &ms) &&
-            ms <= INT64_MAX && digits_read_hex64(line.p + strlen(PREFIX), &key))
-            notes_set(all, key, (int64_t)ms);
+    for (struct str line; text_next_line(&lines, &line);) {
+        struct str words = str_cut(line, strlen(PREFIX) + DIGITS_HEX64 + 1, line.n);
+        uint64_t   ms    = take_number(&words);
+        if (!str_starts(line, STR(PREFIX)) || ms == 0 || ms > INT64_MAX ||
+            !digits_read_hex64(line.p + strlen(PREFIX), &key) || !notes_set(all, key, (int64_t)ms))
+            continue;
+        struct note *note    = notes_find(all, key);
+        note->fresh_lamport  = take_number(&words);
+        note->value_lamport  = take_number(&words);
+        note->own_ms         = take_number(&words);
+        note->failed_lamport = take_number(&words);
+    }
     all->has_changed = false;
 }
 
@@ -66,8 +81,13 @@ void
 notes_write(struct notes *all, struct buf *lines)
 {
     size_t at = 0;
-    for (const struct note *note; (note = map_next(&all->by_key, &at));)
-        buf_sayf(lines, PREFIX "%016llx %lld\n", (unsigned long long)note->key,
-                 (long long)note->ms);
+    for (const struct note *note; (note = map_next(&all->by_key, &at));) {
+        buf_sayf(lines, PREFIX "%016llx %lld", (unsigned long long)note->key, (long long)note->ms);
+        if (note->fresh_lamport != 0 || note->failed_lamport != 0)
+            buf_sayf(lines, " %llu %llu %llu %llu", (unsigned long long)note->fresh_lamport,
+                     (unsigned long long)note->value_lamport, (unsigned long long)note->own_ms,
+                     (unsigned long long)note->failed_lamport);
+        buf_sayf(lines, "\n");
+    }
     all->has_changed = false;
 }

@@ -12,14 +12,24 @@
 
 enum { NOTES_MAX = 1000 };
 
+struct note {
+    uint64_t key;
+    int64_t  ms;
+    /* Only the notes of freshness.h have these numbers, which then follow TIME in the line. */
+    uint64_t fresh_lamport;         /* of the last fresh value, or of a later sign of life */
+    uint64_t value_lamport, own_ms; /* of the last fresh value */
+    uint64_t failed_lamport;        /* of the last placeholder, such as "nan" */
+};
+
 /* A zeroed struct has none. */
 struct notes {
     struct map by_key;
     bool       has_changed; /* since notes_write() */
 };
 
-/* Returns 0 if there is no such note. */
-int64_t notes_get(const struct notes *all, uint64_t key);
+/* These return NULL and 0 if there is no such note. */
+struct note *notes_find(const struct notes *all, uint64_t key);
+int64_t      notes_get(const struct notes *all, uint64_t key);
 /* A time of 0 removes the note.  Returns false if there are NOTES_MAX others. */
 bool notes_set(struct notes *all, uint64_t key, int64_t ms);
 /* Removes a note that may stay in the record until that is written for another reason. */

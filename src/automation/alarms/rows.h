@@ -25,7 +25,7 @@ struct age {
 };
 
 enum timer_kind {
-    TIMER_MAIN, /* `for`, `silent` or `every` */
+    TIMER_MAIN, /* `for`, `silent`, `no-data` or `every` */
     TIMER_SOON,
     TIMER_REPEAT,
     TIMER_KINDS

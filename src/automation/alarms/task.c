@@ -579,13 +579,14 @@ follow_mutes_and_disk(struct section_task *t, bool is_tick)
 static void
 follow_hearing(struct section_task *t)
 {
-    struct automaton *a = t->automaton;
+    struct automaton *a        = t->automaton;
+    struct rows      *silences = a->no_data_ms > 0 ? &a->freshness : &a->rows;
     if (automaton_due_ms(a) <= a->now_ms)
         hearing_update(t->owner.hearing, t->server);
     if (!t->owner.hearing->is_impaired)
-        rows_resume(&a->rows, a->now_ms, a->silent_ms);
+        rows_resume(silences, a->now_ms, automaton_silence_ms(a));
     else if (t->loss_count != t->owner.hearing->loss_count)
-        rows_suspend(&a->rows, a->now_ms);
+        rows_suspend(silences, a->now_ms);
     t->loss_count = t->owner.hearing->loss_count;
 }
 
@@ -593,10 +594,10 @@ static void
 fire_timers(struct section_task *t, uint32_t *steps)
 {
     struct automaton *a = t->automaton;
-    if (a->silent_ms > 0)
+    if (automaton_silence_ms(a) > 0)
         follow_hearing(t);
     while (automaton_due_ms(a) <= a->now_ms && may_step(t, steps))
-        a->kind->fire(a, rows_first(&a->rows));
+        automaton_fire(a);
     if (automaton_due_ms(a) != ROWS_NEVER && automaton_due_ms(a) > a->now_ms)
         wake(t, automaton_due_ms(a) - a->now_ms);
 }

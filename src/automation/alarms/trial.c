@@ -76,7 +76,7 @@ trial_open(const char *file, const char *kind, const char *name, struct buf *pro
         return NULL;
     }
     const struct automaton *a         = t->automaton;
-    uint32_t                own_count = a ? a->rules.count : t->hook->topic.count,
+    uint32_t                own_count = a ? a->surveyed->count : t->hook->topic.count,
              count                    = own_count + (a ? a->others.count : 0);
     if (count > FILTERS_MAX) {
         buf_sayf(problem,
@@ -87,7 +87,7 @@ trial_open(const char *file, const char *kind, const char *name, struct buf *pro
     }
     for (uint32_t i = 0; i < count; i++) {
         struct str filter = !a              ? str_of(t->hook->topic.at[i])
-                            : i < own_count ? a->rule[i].from
+                            : i < own_count ? a->surveyed->at[i]
                                             : buf_str(&a->others.at[i - own_count].topic);
         t->filter[i]      = memcpy(mem_new(filter.n + 1), filter.p, filter.n);
     }
@@ -140,7 +140,7 @@ trial_take(struct trial *t, const struct entry *e, trial_output *output, void *c
     t->ctx    = ctx;
     while (e->wall.ms > 0 && automaton_due_ms(a) <= (uint64_t)e->wall.ms) {
         set_clock(a, (int64_t)automaton_due_ms(a));
-        a->kind->fire(a, rows_first(&a->rows));
+        automaton_fire(a);
     }
     set_clock(a, e->wall.ms);
     if (e->topic.n > 0)

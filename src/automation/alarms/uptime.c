@@ -2,6 +2,10 @@
 
 #include "base/text.h"
 
+/* At a start, the length of a silence comes from the clocks of two brokers, which may be wrong.  So
+ * each device gets this long to report. */
+enum { START_GRACE_MS = 10000 };
+
 static int64_t
 length_of(struct span s)
 {
@@ -26,13 +30,13 @@ uptime_add(struct uptime *u, struct span latest)
 }
 
 uint64_t
-uptime_since(const struct uptime *u, int64_t from_ms)
+uptime_left_ms(const struct uptime *u, int64_t from_ms, uint64_t length_ms)
 {
-    uint64_t sum_ms = 0;
+    uint64_t sum_ms = 0, grace_ms = length_ms < START_GRACE_MS ? length_ms : START_GRACE_MS;
     for (const struct span *s = u->span; s < u->span + u->count; s++)
         if (s->until > from_ms)
             sum_ms += (uint64_t)(s->until - (s->from > from_ms ? s->from : from_ms));
-    return sum_ms;
+    return sum_ms < length_ms - grace_ms ? length_ms - sum_ms : grace_ms;
 }
 
 void

@@ -21,8 +21,9 @@ struct uptime {
 
 /* Adds a span that ends now.  If the list is full, its shortest span is dropped. */
 void uptime_add(struct uptime *u, struct span latest);
-/* Returns how much of the time after `from_ms` the spans cover. */
-uint64_t uptime_since(const struct uptime *u, int64_t from_ms);
+/* Returns how much is left, at a start, of a silence that began at `from_ms` and may last for
+ * `length_ms`. */
+uint64_t uptime_left_ms(const struct uptime *u, int64_t from_ms, uint64_t length_ms);
 
 /* These use lines "up FROM UNTIL".  The first ignores all other lines. */
 void uptime_read(struct uptime *u, struct str lines);

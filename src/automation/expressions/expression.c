@@ -57,6 +57,14 @@ message_of(sqlite3_context *call)
     return ((const struct expression *)sqlite3_user_data(call))->message;
 }
 
+static void
+note_field(sqlite3_context *call, bool is_real)
+{
+    struct expression *x = sqlite3_user_data(call);
+    x->result.has_field |= is_real;
+    x->result.has_placeholder |= !is_real;
+}
+
 /* Bytes that are not UTF-8 become a blob, which the JSON functions refuse. */
 static void
 return_bytes(sqlite3_context *call, struct str bytes)
@@ -81,6 +89,7 @@ static void
 read_body(sqlite3_context *call, int count, sqlite3_value **arguments)
 {
     (void)count, (void)arguments;
+    note_field(call, !fields_is_placeholder(str_trim(message_of(call)->body)));
     return_bytes(call, message_of(call)->body);
 }
 
@@ -122,9 +131,11 @@ find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct f
     struct str         path = argument_text(count, arguments, 0);
     if (message_of(call)->body.n > READING_BODY_BYTES_MAX)
         sqlite3_result_error(call, "the body is longer than 1 MiB", -1);
+    *field = (struct field_text){0};
     bool is_found =
         path.p && fields_find(x->cache ? *x->cache : NULL, message_of(call)->body, path, field);
     x->result.lacks_field |= !is_found;
+    x->result.has_placeholder |= !is_found && field->text.n > 0;
     return is_found;
 }
 
@@ -152,12 +163,14 @@ find_other_field(sqlite3_context *call, int count, sqlite3_value **arguments,
     return true;
 }
 
-static void
+static bool
 return_number(sqlite3_context *call, struct field_text field)
 {
     double number;
-    if (reading_parse(field.text, &number))
+    bool   is_number = reading_parse(field.text, &number);
+    if (is_number)
         sqlite3_result_double(call, number);
+    return is_number;
 }
 
 static void
@@ -177,15 +190,17 @@ read_value(sqlite3_context *call, int count, sqlite3_value **arguments)
 {
     struct field_text field;
     if (find_field(call, count, arguments, &field))
-        return_number(call, field);
+        note_field(call, return_number(call, field));
 }
 
 static void
 read_text(sqlite3_context *call, int count, sqlite3_value **arguments)
 {
     struct field_text field;
-    if (find_field(call, count, arguments, &field))
-        return_text(call, field);
+    if (!find_field(call, count, arguments, &field))
+        return;
+    note_field(call, !fields_is_placeholder(field.text));
+    return_text(call, field);
 }
 
 static void
@@ -211,14 +226,11 @@ keep_result(sqlite3_context *call, int count, sqlite3_value **arguments)
     struct expression *x    = sqlite3_user_data(call);
     int                type = sqlite3_value_type(arguments[0]);
     (void)count;
-    x->result =
-        (struct expression_result){.is_null     = type == SQLITE_NULL,
-                                   .is_number   = type == SQLITE_INTEGER || type == SQLITE_FLOAT,
-                                   .lacks_field = x->result.lacks_field,
-                                   .number      = sqlite3_value_double(arguments[0]),
-                                   .text        = STR("")};
-    struct str bytes = {sqlite3_value_blob(arguments[0]), 0};
-    bytes.n          = (size_t)sqlite3_value_bytes(arguments[0]);
+    x->result.is_null   = type == SQLITE_NULL;
+    x->result.is_number = type == SQLITE_INTEGER || type == SQLITE_FLOAT;
+    x->result.number    = sqlite3_value_double(arguments[0]);
+    struct str bytes    = {sqlite3_value_blob(arguments[0]), 0};
+    bytes.n             = (size_t)sqlite3_value_bytes(arguments[0]);
     buf_reset(&x->text);
     CHECK(buf_add(&x->text, bytes) == ERR_OK);
     if (bytes.n > 0)

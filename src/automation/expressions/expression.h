@@ -28,11 +28,20 @@ struct failure_tally {
 };
 
 struct expression_result {
-    bool       is_null, is_number;
-    bool       lacks_field; /* value() or text() has asked for a field that the message lacks */
-    double     number;      /* as SQLite converts the result; a condition holds unless this is 0 */
+    bool   is_null, is_number;
+    bool   lacks_field;     /* value() or text() has asked for a field that the message lacks */
+    bool   has_field;       /* the expression has read a real value from the message */
+    bool   has_placeholder; /* it has read fields_is_placeholder(), or value() found no number */
+    double number;          /* as SQLite converts the result; a condition holds unless this is 0 */
     struct str text;        /* likewise; it is valid until the expression runs again */
 };
+
+/* A comparison of "unavailable" with "ON" has a result, but says nothing about the device. */
+static inline bool
+expression_has_value(const struct expression_result *r)
+{
+    return !r->is_null && (r->has_field || (!r->lacks_field && !r->has_placeholder));
+}
 
 struct other_field {
     struct buf topic, path;

@@ -115,6 +115,13 @@ fields_find(struct fields_cache *cache, struct str body, struct str path, struct
     return found->is_string || !str_eq(text, STR("null"));
 }
 
+bool
+fields_is_placeholder(struct str text)
+{
+    return str_eq_nocase(text, STR("null")) || str_eq_nocase(text, STR("nan")) ||
+           str_eq_nocase(text, STR("unavailable")) || str_eq_nocase(text, STR("unknown"));
+}
+
 uint64_t
 fields_parse_count(const struct fields_cache *cache)
 {

@@ -21,9 +21,12 @@ struct fields_cache;
 /* Returns *cache, which it allocates if that is NULL.  mem_free() frees it. */
 struct fields_cache *fields_obtain_cache(struct fields_cache **cache);
 /* Sets *found to the first field with this path; an empty path is the whole body.  Returns false if
- * there is no such field, if it is `null`, or if the body is invalid.  `cache` may be NULL. */
+ * there is no such field, if it is `null`, or if the body is invalid.  `cache` may be NULL.  A
+ * `null` sets *found nevertheless. */
 bool fields_find(struct fields_cache *cache, struct str body, struct str path,
                  struct field_text *found);
+/* Returns true for the words that sensors send instead of a value, such as "unavailable". */
+bool fields_is_placeholder(struct str text);
 /* Returns how often a body was not in the cache, for tests. */
 uint64_t fields_parse_count(const struct fields_cache *cache);
 

@@ -77,13 +77,15 @@ threshold_read(struct str text, sqlite3 *db)
 struct expression_result
 threshold_run(const struct threshold *t, struct fields_cache *cache, struct str body)
 {
-    struct field_text field;
+    struct field_text field = {0};
     double            value;
     bool is_found = fields_find(cache, body, (struct str){t->path, t->path_bytes}, &field);
     if (!is_found || !reading_parse(field.text, &value))
-        return (struct expression_result){
-            .is_null = true, .lacks_field = !is_found, .text = STR("")};
+        return (struct expression_result){.is_null         = true,
+                                          .lacks_field     = !is_found,
+                                          .has_placeholder = field.text.p != NULL,
+                                          .text            = STR("")};
     bool holds = (t->sides & (value < t->limit ? BELOW : value > t->limit ? ABOVE : EQUAL)) != 0;
     return (struct expression_result){
-        .is_number = true, .number = holds, .text = holds ? STR("1") : STR("0")};
+        .is_number = true, .has_field = true, .number = holds, .text = holds ? STR("1") : STR("0")};
 }

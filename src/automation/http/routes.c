@@ -92,6 +92,7 @@ static const struct api_field alarm_state[] = {
     {"alarm", "string", "the name of its section"},
     {"topic", "string", "the topic of the readings"},
     {"message", "string", "a sentence for people"},
+    {"reason?", "'no-data'", "the condition has had no fresh value for too long"},
     {"reminder?", "boolean", "the state before this one was on, too"},
     {"fields?", "string[]", "with fields=1: the fields that the alarm watches; empty for all"},
     {0},

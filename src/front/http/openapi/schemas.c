@@ -420,6 +420,8 @@ static const struct api_field connector[] = {
     {"last_error_time", "time|null", ""},
     {"watched_topics?", "integer", "the topics that an alarm watches"},
     {"last_value_time?", "time|null", "when the condition of an alarm last had a value"},
+    {"no_value_since?", "time", "the last fresh value of the topic that has waited longest"},
+    {"topics_without_value?", "integer", "topics that say nan or the like, or are past no-data"},
     {"runner?", "Connector", "in standby: the report of the broker that runs it"},
     {0},
 };
