@@ -151,6 +151,13 @@ hash_prefix(struct str filter)
     return hash64(prefix) | 1;
 }
 
+/* Removals get even hashes, so that the search for a message does not come across them. */
+static uint64_t
+hash_removal(struct str topic)
+{
+    return hash64(topic) << 2 | 2;
+}
+
 /* Returns where the level ends that follows the position `end`, or a position beyond the text. */
 static size_t
 next_level_end(struct str levels, size_t end)
@@ -195,16 +202,17 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
         if (!mark_parse(str_take_until(&ids, ','), &marks[count]) ||
             (count > 0 && !is_below(marks[count - 1], marks[count])))
             return false;
-    *d = (struct deletion){.id          = r->mark.stream,
-                           .made        = r->wall,
-                           .before      = until,
-                           .filter      = filter,
-                           .marks       = marks,
-                           .mark_count  = count,
-                           .kind        = kind,
-                           .prefix_hash = hash_prefix(filter),
-                           .since       = since,
-                           .field       = rest};
+    *d = (struct deletion){.id         = r->mark.stream,
+                           .made       = r->wall,
+                           .before     = until,
+                           .filter     = filter,
+                           .marks      = marks,
+                           .mark_count = count,
+                           .kind       = kind,
+                           .prefix_hash =
+                               kind == DELETE_READINGS ? hash_removal(filter) : hash_prefix(filter),
+                           .since = since,
+                           .field = rest};
     return count > 0;
 }
 
@@ -273,11 +281,30 @@ judge(const struct candidates *all, uint32_t index, uint64_t retirement_hash)
 {
     const struct str filter  = all->at[index].filter;
     enum verdict     verdict = judge_by_prefix(all, index, retirement_hash);
-    if (verdict == STAYS && filter.n == 0)
-        return judge_by_prefix(all, index, 0);
+    if (verdict == STAYS && (filter.n == 0 || all->at[index].kind == DELETE_READINGS))
+        return judge_by_prefix(all, index, all->at[index].prefix_hash);
     for (size_t end = 0; verdict == STAYS && end <= filter.n; end = next_level_end(filter, end))
         verdict = judge_by_prefix(all, index, hash64(str_cut(filter, 0, end)) | 1);
     return verdict;
+}
+
+/* Orders the deletions of each prefix by `since`, and sets their skip_count. */
+static void
+index_by_time(struct deletion *to, const struct deletion *from, uint32_t count, struct mark *order)
+{
+    for (uint32_t first = 0, end = 0; first < count; first = end) {
+        for (; end < count && from[end].prefix_hash == from[first].prefix_hash; end++)
+            order[end] = (struct mark){(uint64_t)from[end].since.ms ^ UINT64_C(1) << 63, end};
+        if (from[first].kind == DELETE_READINGS)
+            deletion_sort_marks(order + first, end - first, false);
+        for (uint32_t i = first; i < end; i++) {
+            uint32_t skip = 1;
+            to[i]         = from[order[i].seq];
+            while (skip <= i - first && to[i - skip].before.ms <= to[i].before.ms)
+                skip += to[i - skip].skip_count;
+            to[i].skip_count = skip;
+        }
+    }
 }
 
 /* Builds a set in `room`, or in a new blob if that is NULL. */
@@ -349,7 +376,8 @@ deletions_add(const struct deletions *set, const struct record *rows, uint32_t r
         else if (verdict == IS_REPLACED)
             note_replaced(replaced, &all.at[index]);
     }
-    struct deletions *made = count > 0 ? build_set(left, count, NULL) : NULL;
+    index_by_time(all.at, left, count, all.order);
+    struct deletions *made = count > 0 ? build_set(all.at, count, NULL) : NULL;
     arena_fini(&arena);
     return made;
 }
@@ -644,13 +672,23 @@ deletions_cover_field(const struct deletions *set, struct str topic, struct str 
 {
     if (!set || set->removal_count == 0 || id.seq == 0)
         return false;
-    uint64_t hash = hash64(topic) | 1;
-    for (const struct deletion *d = set->at + find_first_with_prefix(set, hash);
-         d < set->at + set->count && d->prefix_hash == hash; d++)
-        if (d->kind == DELETE_READINGS && ms >= d->since.ms && ms < d->before.ms &&
-            (!field.p || str_eq(d->field, field)) && str_eq(d->filter, topic) &&
-            deletion_has_id(d, id))
+    uint64_t hash = hash_removal(topic);
+    uint32_t end  = 0; /* of the topic's removals that begin by this time */
+    for (uint32_t high = set->count; end < high;) {
+        uint32_t               middle = end + (high - end) / 2;
+        const struct deletion *d      = &set->at[middle];
+        if (d->prefix_hash != hash ? d->prefix_hash < hash : d->since.ms <= ms)
+            end = middle + 1;
+        else
+            high = middle;
+    }
+    while (end > 0 && set->at[end - 1].prefix_hash == hash) {
+        const struct deletion *d = &set->at[end - 1];
+        if (ms < d->before.ms && (!field.p || str_eq(d->field, field)) &&
+            str_eq(d->filter, topic) && deletion_has_id(d, id))
             return true;
+        end -= ms < d->before.ms ? 1 : d->skip_count;
+    }
     return false;
 }
 

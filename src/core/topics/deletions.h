@@ -87,6 +87,10 @@ struct deletion {
     enum deletion_kind kind;
     uint64_t           prefix_hash; /* of the filter's levels before its first wildcard */
     struct wall        since;       /* only in a removal */
+    /* The distance to the nearest earlier removal of the topic that ends later, or else to the
+     * place before the topic's first removal.  A search for a time skips the removals in between.
+     */
+    uint32_t skip_count;
     union {
         struct str field;     /* of a removal */
         struct str footprint; /* of an undo */
@@ -100,7 +104,7 @@ struct deletions {
     const struct mark *ids;
     uint32_t           id_count;
     uint32_t           count, removal_count;
-    struct deletion    at[]; /* sorted by prefix_hash */
+    struct deletion    at[]; /* sorted by prefix_hash, and then by `since` */
 };
 
 /* Returns the kind's name in records and requests, which is empty for DELETE_EVERYTHING. */

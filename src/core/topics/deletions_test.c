@@ -274,11 +274,36 @@ an_undo_covers_its_pages_and_labels(void **state)
     blob_drop(set);
 }
 
+/* Broken if the search by time skips a removal that overlaps others. */
+static void
+overlapping_removals_are_all_found(void **state)
+{
+    struct deletions *set                = NULL;
+    bool              is_removed[8][300] = {{false}};
+    char              body[80];
+    (void)state;
+    for (unsigned i = 1; i < 80; i++) {
+        int since = (int)(i * 89 % 230), before = since + 1 + (int)(i * i % (i % 5 ? 7 : 61));
+        snprintf(body, sizeof body, "%u\n%d\n" S1 "5\nreadings\n%d\n%u", i % 2, before - 99,
+                 since - 99, i % 8);
+        add(&set, i, body);
+        memset(&is_removed[i % 8][since], true, (size_t)(before - since));
+    }
+    for (size_t field = 0; field < 8; field++)
+        for (int ms = 0; ms < 300; ms++)
+            assert_int_equal(deletions_cover_field(set, field % 2 ? STR("1") : STR("0"),
+                                                   str_cut(STR("01234567"), field, field + 1),
+                                                   (struct mark){1, 5}, ms - 99),
+                             is_removed[field][ms]);
+    blob_drop(set);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_undo_covers_its_pages_and_labels),
+        cmocka_unit_test(overlapping_removals_are_all_found),
         cmocka_unit_test(a_removal_covers_only_its_readings),
         cmocka_unit_test(a_deletion_covers_what_it_names),
         cmocka_unit_test(a_deletion_replaces_only_its_own_kind),

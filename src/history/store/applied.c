@@ -29,15 +29,31 @@ applied_find(struct statistics *st, const struct deletion *d)
     return is_from_backup || has_row(st, ~(int64_t)d->id) ? DELETION_RETURNED : DELETION_NEW;
 }
 
+/* Only the rows that differ are written, since a set of thousands changes one deletion at a time.
+ */
 void
 applied_note(struct statistics *st, const struct deletions *set)
 {
+    struct map absent = {0}; /* from the file, by id */
+    struct buf gone   = {0};
     if (set)
         keeper_change(st, BIND(st, DELETIONS_FORGET, -(int64_t)set->version, REMEMBERED_MAX));
-    keeper_change(st, st->sql[DELETIONS_REMEMBER]);
-    keeper_change(st, st->sql[DELETIONS_CLEAR]);
     for (uint32_t i = 0; set && i < set->count; i++)
-        keeper_change(st, BIND(st, DELETION_ADD, (int64_t)set->at[i].id));
+        map_add(&absent, set->at[i].id, (void *)(uintptr_t)&set->at[i]);
+    for (sqlite3_stmt *q = st->sql[DELETIONS_PRESENT]; keeper_next(st, q);) {
+        int64_t id = sqlite3_column_int64(q, 0);
+        if (map_get(&absent, (uint64_t)id))
+            map_remove(&absent, (uint64_t)id, map_get(&absent, (uint64_t)id));
+        else
+            CHECK(buf_add(&gone, (struct str){(const uint8_t *)&id, sizeof id}) == ERR_OK);
+    }
+    for (size_t i = 0; i < gone.n / sizeof(int64_t); i++)
+        keeper_change(st, BIND(st, DELETION_RETIRE, ((const int64_t *)(void *)gone.p)[i]));
+    size_t at = 0;
+    for (const struct deletion *d; (d = map_next(&absent, &at));)
+        keeper_change(st, BIND(st, DELETION_ADD, (int64_t)d->id));
+    map_fini(&absent);
+    buf_fini(&gone);
 }
 
 void
