@@ -20,7 +20,7 @@
 #include <stdio.h>
 
 #define READS_PREFIX "reads "
-#define REMOVED_LINE "\nremoved\n"
+#define REMOVED_LINE "removed"
 
 enum {
     TICK_MS = 500,
@@ -36,19 +36,32 @@ enum {
 struct automation {
     struct list           sections;
     struct map            by_session; /* of struct section_task */
+    struct map            by_id;      /* of struct listing */
+    struct list           foreign;    /* the listings that have a record, but no section here */
     struct loop_timer     timer;
     struct lifecycle_hook hook;
     struct hearing        hearing;
     struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
-    /* The ids of the sections that ran here until a moment ago.  All brokers lose a shared section
-     * at once, but learn only a little later that the others have lost it, too. */
-    struct buf  dropped;
-    struct mono dropped_at;
+};
+
+/* What this broker knows about one name of a section.  Removed sections keep their records, so no
+ * regular work may visit all of them. */
+struct listing {
+    struct list                  foreign;
+    const struct automaton_kind *kind;
+    char                         name[SECTION_NAME_BYTES_MAX + 1];
+    struct section              *section; /* may be NULL */
+    struct filters              *reads; /* the other topics that the alarm has ever read, or NULL */
+    bool has_record; /* the record says that the section exists, and has all of `reads` */
+    /* All brokers lose a shared section at once, but learn only a little later that the others have
+     * lost it, too.  Until this time, its last runner does not wait for all members. */
+    struct mono dropped_until;
 };
 
 struct section {
     struct list       link;
     struct server    *server;
+    struct listing   *listing;
     struct automaton *automaton;
     struct runner    *runner; /* NULL: the section has been removed, and its task ends the states */
     struct section_task    *task; /* NULL unless the section runs here */
@@ -90,89 +103,109 @@ read_label(struct str body, struct label *l)
     return l->kind && config_section_is_name(l->name);
 }
 
-static struct str
-body_of(struct list *node)
+static struct listing *
+obtain_listing(struct server *s, struct label l)
 {
-    const struct buf *body = &LIST_OF(node, struct section_record, link)->body;
-    return body->n > 0 ? buf_str(body) : STR("");
+    struct listing *listing = map_get(&s->automation->by_id, id_of(l));
+    if (listing)
+        return listing;
+    listing       = mem_new(sizeof *listing);
+    listing->kind = l.kind;
+    memcpy(listing->name, l.name.p, l.name.n);
+    list_init(&listing->foreign);
+    map_add(&s->automation->by_id, id_of(l), listing);
+    return listing;
 }
 
+/* An empty set is NULL. */
 static void
-add_alarm_filter(struct filters **set, struct str name, struct str subject)
+set_alarm_filter(struct filters **set, const char *name, struct str subject, bool is_member)
 {
-    struct buf filter = {0};
-    buf_sayf(&filter, ALARM_TOPICS "%.*s/%.*s", STR_ARG(name), STR_ARG(subject));
-    if (filter_problem(buf_str(&filter)))
-        add_alarm_filter(set, name, STR("#"));
-    else
-        automaton_add_filter(set, buf_str(&filter));
-    buf_fini(&filter);
-}
-
-/* Appends the lines `reads` of an alarm, and returns true if its record lacks one of them. */
-static bool
-write_reads(const struct server *s, struct label l, struct buf *body)
-{
-    const struct filters *all    = l.kind == &alarm_kind ? s->alarms.reads : NULL;
-    struct str            record = sections_get(s, SECTION_AUTOMATON, id_of(l));
-    bool                  is_new = false;
-    uint32_t              count  = 0;
-    if (str_holds(record, STR("\n" READS_PREFIX "#\n"))) {
-        buf_sayf(body, READS_PREFIX "#\n");
-        return false;
+    struct buf text = {0};
+    buf_sayf(&text, ALARM_TOPICS "%s/%.*s", name, STR_ARG(subject));
+    const struct str filter     = buf_str(&text);
+    bool             was_member = *set && filters_have(*set, filter);
+    if (filter_problem(filter))
+        set_alarm_filter(set, name, STR("#"), is_member);
+    else if (is_member && !was_member)
+        automaton_add_filter(set, filter);
+    else if (!is_member && was_member)
+        filters_change(set, &(struct filter_change){.drop = &filter, .drop_count = 1});
+    if (*set && (*set)->count == 0) {
+        blob_drop(*set);
+        *set = NULL;
     }
-    for (uint32_t i = 0; all && i < all->count && count <= OTHER_TOPICS_MAX; i++) {
-        struct str topic = alarm_topic_strip(all->at[i]);
-        size_t     at    = body->n - 1; /* the newline before this line */
-        if (!str_eq(l.name, str_cut(all->at[i], strlen(ALARM_TOPICS), all->at[i].n - topic.n - 1)))
-            continue;
-        topic = count++ < OTHER_TOPICS_MAX ? topic : STR("#");
-        buf_sayf(body, READS_PREFIX "%.*s\n", STR_ARG(topic));
-        is_new |= !str_holds(record, str_cut(buf_str(body), at, body->n));
-    }
-    return is_new;
-}
-
-static void
-drop_alarm_topics(struct server *s)
-{
-    blob_drop(s->alarms.existing);
-    blob_drop(s->alarms.known);
-    s->alarms.existing = s->alarms.known = NULL;
+    buf_fini(&text);
 }
 
 /* Old states may quote a topic that the alarm no longer reads, and a concurrent write may have
  * replaced the record that names it.  So `reads` only grows. */
 static void
-update_alarm_topics(struct server *s)
+add_read(struct server *s, struct listing *listing, struct str topic)
 {
-    const struct config_section *section;
-    struct label                 l;
-    drop_alarm_topics(s);
-    for (uint32_t at = 0; (section = config_sections_next(server_sections(s), "alarm", &at));) {
-        add_alarm_filter(&s->alarms.existing, str_of(section->name), STR("+/#"));
-        add_alarm_filter(&s->alarms.known, str_of(section->name), STR("+/#"));
-    }
-    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
-    {
-        if (!read_label(body_of(node), &l) || l.kind != &alarm_kind)
+    automaton_add_filter(&listing->reads, filter_problem(topic) ? STR("#") : topic);
+    set_alarm_filter(&s->alarms.reads, listing->name, topic, true);
+}
+
+static void
+write_reads(const struct listing *listing, struct buf *body)
+{
+    const struct filters *all = listing->reads;
+    if (all && (all->count > OTHER_TOPICS_MAX || filters_have(all, STR("#"))))
+        buf_sayf(body, READS_PREFIX "#\n");
+    else
+        for (uint32_t i = 0; all && i < all->count; i++)
+            buf_sayf(body, READS_PREFIX "%.*s\n", STR_ARG(all->at[i]));
+}
+
+/* Call it after each change of a record or a section.  It also updates the rights of the states. */
+static void
+update_listing(struct server *s, uint64_t id)
+{
+    struct str      record = sections_get(s, SECTION_AUTOMATON, id);
+    struct label    l;
+    bool            is_labelled = read_label(record, &l), exists = is_labelled, reads_all = false;
+    struct listing *listing =
+        is_labelled ? obtain_listing(s, l) : map_get(&s->automation->by_id, id);
+    uint32_t read_count = 0;
+    if (!listing)
+        return;
+    for (struct str line; text_next_line(&record, &line);) {
+        exists &= !str_eq(line, STR(REMOVED_LINE));
+        if (!str_starts(line, STR(READS_PREFIX)) || line.n == strlen(READS_PREFIX))
             continue;
-        add_alarm_filter(&s->alarms.known, l.name, STR("+/#"));
-        for (struct str rest = body_of(node), line; text_next_line(&rest, &line);)
-            if (str_starts(line, STR(READS_PREFIX)) && line.n > strlen(READS_PREFIX))
-                add_alarm_filter(&s->alarms.reads, l.name,
-                                 str_cut(line, strlen(READS_PREFIX), line.n));
-        if (!str_holds(body_of(node), STR(REMOVED_LINE)))
-            add_alarm_filter(&s->alarms.existing, l.name, STR("+/#"));
+        add_read(s, listing, str_cut(line, strlen(READS_PREFIX), line.n));
+        reads_all |= str_eq(line, STR(READS_PREFIX "#"));
+        read_count++;
     }
-    LIST_EACH(node, &s->automation->sections)
-    {
-        const struct automaton *a = SECTION_OF(node)->automaton;
-        for (uint32_t i = 0; a->kind == &alarm_kind && i < a->others.count; i++)
-            add_alarm_filter(&s->alarms.reads, str_of(a->name), buf_str(&a->others.at[i].topic));
+    const struct automaton *a = listing->section ? listing->section->automaton : NULL;
+    if (listing->kind == &alarm_kind) {
+        for (uint32_t i = 0; a && i < a->others.count; i++)
+            add_read(s, listing, buf_str(&a->others.at[i].topic));
+        set_alarm_filter(&s->alarms.existing, listing->name, STR("+/#"),
+                         exists || (a && a->section));
+        set_alarm_filter(&s->alarms.known, listing->name, STR("+/#"), is_labelled || a);
     }
+    listing->has_record =
+        exists && (reads_all || !listing->reads || read_count == listing->reads->count);
+    if (!exists || a)
+        list_remove(&listing->foreign);
+    else if (list_is_empty(&listing->foreign))
+        list_push_back(&s->automation->foreign, &listing->foreign);
+}
+
+static void
+keep_ticking(struct server *s)
+{
     if (s->automation->timer.slot == 0)
         server_timer(s, &s->automation->timer, mono_after(server_now(s), TICK_MS));
+}
+
+static void
+on_record(struct server *s, uint64_t id)
+{
+    update_listing(s, id);
+    keep_ticking(s);
 }
 
 static void
@@ -189,22 +222,12 @@ write_record(struct section *x, bool is_urgent)
     else if (a->kind == &alarm_kind)
         alarm_update_notes(a);
     notes_write(&a->notes, &body);
-    write_reads(x->server, label_of(a), &body);
+    write_reads(x->listing, &body);
     sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
+    update_listing(x->server, id_of(label_of(a)));
     x->save_at = mono_after(server_now(x->server),
                             save_ms > UPTIME_SAVE_MS_MIN ? save_ms : UPTIME_SAVE_MS_MIN);
     buf_fini(&body);
-}
-
-static bool
-has_record(const struct section *x)
-{
-    struct str body  = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
-    struct buf reads = {0};
-    buf_sayf(&reads, "\n");
-    bool lacks_reads = write_reads(x->server, label_of(x->automaton), &reads);
-    buf_fini(&reads);
-    return body.n > 0 && !str_holds(body, STR(REMOVED_LINE)) && !lacks_reads;
 }
 
 /* A new section begins now, even if it takes a while to choose its broker. */
@@ -220,7 +243,7 @@ fix_beginnings(void *ctx)
         struct position position;
         if (!x->runner)
             continue;
-        if (!has_record(x))
+        if (!x->listing->has_record)
             write_record(x, true);
         position_load(&position, s, automaton_as_owner(x->automaton));
         position_fini(&position);
@@ -305,6 +328,9 @@ add_section(struct server *s, struct automaton *a)
     x->automaton      = a;
     x->connector      = (struct connector){.report = fill_report, .ctx = x};
     list_push_back(&s->automation->sections, &x->link);
+    x->listing          = obtain_listing(s, label_of(a));
+    x->listing->section = x;
+    update_listing(s, id_of(label_of(a)));
     if (!a->section) {
         start_task(x);
         return x;
@@ -324,20 +350,10 @@ free_section(struct section *x)
         runner_free(x->runner);
     }
     list_remove(&x->link);
+    x->listing->section = NULL;
+    update_listing(x->server, id_of(label_of(x->automaton)));
     automaton_free(x->automaton);
     mem_free(x);
-}
-
-static struct section *
-find_section(const struct server *s, struct label l)
-{
-    LIST_EACH(node, &s->automation->sections)
-    {
-        const struct automaton *a = SECTION_OF(node)->automaton;
-        if (a->kind == l.kind && str_eq(str_of(a->name), l.name))
-            return SECTION_OF(node);
-    }
-    return NULL;
 }
 
 /* ---- removed sections ---- */
@@ -349,14 +365,14 @@ finish_removal(struct server *s, struct label l)
     uint64_t   id   = id_of(l);
     tracef(TRACE_INFO, "%s %.*s: removed", l.kind->name, STR_ARG(l.name));
     if (l.kind == &alarm_kind) {
-        buf_sayf(&body, "alarm %.*s" REMOVED_LINE, STR_ARG(l.name));
-        write_reads(s, l, &body);
+        buf_sayf(&body, "alarm %.*s\n" REMOVED_LINE "\n", STR_ARG(l.name));
+        write_reads(obtain_listing(s, l), &body);
         mutes_remove(s, l.name);
     }
     sections_put(s, SECTION_BRIDGE, id, STR(""), true);
     sections_put(s, SECTION_AUTOMATON, id, buf_str(&body), true);
     buf_fini(&body);
-    update_alarm_topics(s);
+    update_listing(s, id);
 }
 
 static void
@@ -385,28 +401,16 @@ knows_all_sections(struct server *s)
     return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS;
 }
 
-static bool
-was_just_dropped(const struct server *s, uint64_t id)
-{
-    struct automation *all = s->automation;
-    if (mono_since(server_now(s), all->dropped_at) > ANNOUNCING_MS)
-        buf_reset(&all->dropped);
-    return str_holds(buf_str(&all->dropped), (struct str){(const uint8_t *)&id, sizeof id});
-}
-
 /* Returns true if there is a section that this broker lacks. */
 static bool
 remove_orphans(struct server *s)
 {
-    bool         has_foreign = false, knows_all = knows_all_sections(s);
-    struct label l;
-    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
+    bool has_foreign = !list_is_empty(&s->automation->foreign), knows_all = knows_all_sections(s);
+    LIST_EACH(node, &s->automation->foreign)
     {
-        if (!read_label(body_of(node), &l) || str_holds(body_of(node), STR(REMOVED_LINE)) ||
-            find_section(s, l))
-            continue;
-        has_foreign = true;
-        if ((knows_all || was_just_dropped(s, id_of(l))) &&
+        const struct listing *listing = LIST_OF(node, struct listing, foreign);
+        const struct label    l       = {listing->kind, str_of(listing->name)};
+        if ((knows_all || !mono_reached(server_now(s), listing->dropped_until)) &&
             !runner_has_other_candidate(s, l.kind->name, l.name))
             begin_removal(s, l);
     }
@@ -428,8 +432,9 @@ on_tick(void *ctx)
             x->save_at       = server_now(s);
             x->save_notes_at = mono_after(server_now(s), NOTES_SAVE_MS_MIN);
         }
-        if (x->runner && x->task && (!has_record(x) || mono_reached(server_now(s), x->save_at)))
-            write_record(x, !has_record(x));
+        if (x->runner && x->task &&
+            (!x->listing->has_record || mono_reached(server_now(s), x->save_at)))
+            write_record(x, !x->listing->has_record);
         if (x->runner)
             continue;
         bool is_back = runner_has_other_candidate(s, l.kind->name, l.name);
@@ -467,7 +472,7 @@ discard_section(void *automaton)
 static void *
 apply_section(struct server *s, void *running, void *a)
 {
-    struct section *x = find_section(s, label_of(a));
+    struct section *x = obtain_listing(s, label_of(a))->section;
     if (!running) {
         if (x) /* it still ends the states of a removed section */
             free_section(x);
@@ -477,6 +482,7 @@ apply_section(struct server *s, void *running, void *a)
     stop_task(x);
     automaton_free(x->automaton);
     x->automaton = a;
+    update_listing(s, id_of(label_of(a)));
     if (was_running)
         start_task(x);
     return x;
@@ -485,17 +491,11 @@ apply_section(struct server *s, void *running, void *a)
 static void
 drop_section(struct server *s, void *running)
 {
-    struct section *x = running;
-    char            name[SECTION_NAME_BYTES_MAX + 1];
-    memcpy(name, x->automaton->name, sizeof name);
-    const struct label l       = {x->automaton->kind, str_of(name)};
+    struct section    *x       = running;
+    const struct label l       = {x->listing->kind, str_of(x->listing->name)};
     bool               is_last = x->task && !runner_has_other_candidate(s, l.kind->name, l.name);
-    uint64_t           id      = id_of(l);
-    if (x->task && !was_just_dropped(s, id)) {
-        CHECK(buf_add(&s->automation->dropped, (struct str){(const uint8_t *)&id, sizeof id}) ==
-              ERR_OK);
-        s->automation->dropped_at = server_now(s);
-    }
+    if (x->task)
+        x->listing->dropped_until = mono_after(server_now(s), ANNOUNCING_MS);
     free_section(x);
     /* The runner may have lost the section at the same moment, and then removes it itself. */
     s->automation->complete_since = MONO_NEVER;
@@ -522,6 +522,7 @@ automation_open(struct server *s)
 {
     struct automation *all = s->automation = mem_new(sizeof *all);
     list_init(&all->sections);
+    list_init(&all->foreign);
     all->complete_since = MONO_NEVER;
     all->timer          = (struct loop_timer){.fire = on_tick, .ctx = s};
     all->hook           = (struct lifecycle_hook){.ctx             = s,
@@ -529,8 +530,12 @@ automation_open(struct server *s)
                                                   .on_past_arrived = fix_beginnings,
                                                   .is_idle         = are_tasks_idle};
     server_add_hook(s, &all->hook);
-    s->sections->on_automaton = update_alarm_topics;
+    s->sections->on_automaton = on_record;
     s->sections->merge_mutes  = mutes_merge;
+    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
+    {
+        update_listing(s, LIST_OF(node, struct section_record, link)->id);
+    }
 }
 
 static void
@@ -538,7 +543,7 @@ settle_sections(struct server *s)
 {
     if (!s->automation)
         return;
-    update_alarm_topics(s);
+    keep_ticking(s);
     fix_beginnings(s);
 }
 
@@ -590,12 +595,18 @@ automation_free(struct server *s)
     {
         free_section(SECTION_OF(node));
     }
-    drop_alarm_topics(s);
+    size_t at = 0;
+    for (struct listing *listing; (listing = map_next(&s->automation->by_id, &at));) {
+        blob_drop(listing->reads);
+        mem_free(listing);
+    }
+    blob_drop(s->alarms.existing);
+    blob_drop(s->alarms.known);
     blob_drop(s->alarms.reads);
-    s->alarms.reads = NULL;
+    s->alarms = (struct alarm_topics){0};
     loop_timer_stop(s->loop, &s->automation->timer);
     list_remove(&s->automation->hook.link);
-    buf_fini(&s->automation->dropped);
+    map_fini(&s->automation->by_id);
     map_fini(&s->automation->by_session);
     mem_free(s->automation);
     s->automation = NULL;

@@ -19,10 +19,10 @@
 #define RECORD_ID hash64(STR(LABEL))
 
 static void
-protect_states(struct server *s)
+protect_states(struct server *s, uint64_t id)
 {
     const struct str filter = STR(STATES "+/#");
-    if (!s->alarms.known && sections_find(s, SECTION_AUTOMATON, RECORD_ID))
+    if (!s->alarms.known && id == RECORD_ID)
         s->alarms.known = filters_new(&filter, 1);
 }
 

@@ -72,6 +72,8 @@ shared_visit(const struct server *s, shared_visitor *visit, void *ctx)
     size_t count   = 0;
     LIST_EACH(node, &s->sections->records[SECTION_SHARED])
     {
+        if (str_eq(buf_str(&LIST_OF(node, struct section_record, link)->body), STR(SHARED_REMOVED)))
+            continue;
         records          = mem_resize(records, (count + 1) * sizeof *records);
         records[count++] = LIST_OF(node, struct section_record, link);
     }

@@ -74,13 +74,18 @@ fill_ballot(struct server *s, struct ballot *ballot)
     server_cluster(s, &ballot->view);
 }
 
+/* An election asks each record about each section, so the first question fills `index`. */
 static enum candidacy
-find_candidacy(struct str lines, struct str label)
+find_candidacy(struct str lines, struct map *index, struct str label)
 {
-    for (struct str line; text_next_line(&lines, &line);)
-        if (line.n > 0 && str_eq(str_cut(line, 1, line.n), label))
-            return line.p[0] == '+' ? RUNS_SECTION : HAS_SECTION;
-    return LACKS_SECTION;
+    bool is_indexed = index->count > 0;
+    for (struct str line; !is_indexed && text_next_line(&lines, &line);) {
+        uint64_t hash = hash64(str_cut(line, 1, line.n));
+        if (line.n > 0 && !map_get(index, hash))
+            map_add(index, hash, (void *)(uintptr_t)line.p);
+    }
+    const uint8_t *sign = map_get(index, hash64(label));
+    return !sign ? LACKS_SECTION : *sign == '+' ? RUNS_SECTION : HAS_SECTION;
 }
 
 static bool
@@ -98,10 +103,10 @@ choose_member(struct ballot *ballot, struct str label)
     unsigned                     best_rank = 0;
     LIST_EACH(node, &ballot->server->sections->records[SECTION_BROKER])
     {
-        struct cluster_member m;
-        uint64_t              nonce;
-        struct str     lines     = read_record(LIST_OF(node, struct section_record, link), &nonce);
-        enum candidacy candidacy = find_candidacy(lines, label);
+        struct cluster_member  m;
+        uint64_t               nonce;
+        struct section_record *r = LIST_OF(node, struct section_record, link);
+        enum candidacy candidacy = find_candidacy(read_record(r, &nonce), &r->by_label, label);
         if (candidacy == LACKS_SECTION || !find_process(ballot, nonce, &m) ||
             (m.self && ballot->excludes_self))
             continue;
@@ -118,27 +123,31 @@ choose_member(struct ballot *ballot, struct str label)
 /* ---- rivals ---- */
 
 static bool
-is_run_by_other(const struct runner *r, struct str body)
+is_run_by_other(const struct runner *r, struct str body, struct map *index)
 {
-    uint64_t nonce;
-    return find_candidacy(read_body(body, &nonce), str_of(r->label)) == RUNS_SECTION &&
-           nonce != server_nonce(r->server);
+    uint64_t   nonce;
+    struct str lines = read_body(body, &nonce);
+    return nonce != server_nonce(r->server) &&
+           find_candidacy(lines, index, str_of(r->label)) == RUNS_SECTION;
 }
 
 void
 runners_on_record(struct server *s, const struct record *stored, uint64_t id, struct str before)
 {
-    uint64_t nonce, nonce_before;
+    uint64_t   nonce, nonce_before;
+    struct map index = {0}, index_before = {0};
     (void)read_body(stored->body, &nonce);
     (void)read_body(before, &nonce_before);
     bool is_by_same = nonce == 0 ? hash64(stored->origin) == id : nonce == nonce_before;
     LIST_EACH(node, &s->sections->runners)
     {
-        struct runner *r = RUNNER_OF(node);
-        r->has_rival |= r->is_here
-                            ? is_run_by_other(r, stored->body) || is_run_by_other(r, before)
-                            : is_run_by_other(r, before) && !is_by_same && server_has_others(s);
+        struct runner *r       = RUNNER_OF(node);
+        bool           was_run = is_run_by_other(r, before, &index_before);
+        r->has_rival |= r->is_here ? was_run || is_run_by_other(r, stored->body, &index)
+                                   : was_run && !is_by_same && server_has_others(s);
     }
+    map_fini(&index);
+    map_fini(&index_before);
 }
 
 static bool
@@ -146,7 +155,8 @@ is_claimed_by_other(const struct runner *r)
 {
     LIST_EACH(node, &r->server->sections->records[SECTION_BROKER])
     {
-        if (is_run_by_other(r, buf_str(&LIST_OF(node, struct section_record, link)->body)))
+        struct section_record *record = LIST_OF(node, struct section_record, link);
+        if (is_run_by_other(r, buf_str(&record->body), &record->by_label))
             return true;
     }
     return false;
@@ -186,12 +196,13 @@ static void
 announce_sections(struct server *s)
 {
     bool has_others = server_has_others(s) || (server_partners(s) && server_partners(s)->count > 0);
-    struct buf body;
+    struct section_record *own = sections_find(s, SECTION_BROKER, sections_own_id(s));
+    struct buf             body;
     buf_init(&body, 0);
     LIST_EACH(node, &s->sections->runners)
     {
         struct runner *r = RUNNER_OF(node);
-        r->has_rival |= is_run_by_other(r, sections_get(s, SECTION_BROKER, sections_own_id(s)));
+        r->has_rival |= own && is_run_by_other(r, buf_str(&own->body), &own->by_label);
         if (server_stop_phase(s) >= STOP_HAND_OVER && !r->is_here)
             continue;
         if (body.n == 0)
@@ -245,10 +256,10 @@ runners_elect(struct server *s)
     if (!sections_are_loaded(s))
         return;
     announce_sections(s);
+    fill_ballot(s, &ballot);
     LIST_EACH(node, &s->sections->runners)
     {
-        struct runner *r = RUNNER_OF(node);
-        fill_ballot(s, &ballot); /* a callback may have invalidated the last one */
+        struct runner               *r = RUNNER_OF(node);
         const struct cluster_member *m = choose_member(&ballot, str_of(r->label));
 
         bool may_begin = phase == STOP_NONE && mono_reached(server_now(s), r->may_run_at);
@@ -260,6 +271,7 @@ runners_elect(struct server *s)
             r->is_here = !r->is_here;
             r->has_rival |= r->is_here && server_has_others(s) && is_claimed_by_other(r);
             r->on_change(r->ctx, r->is_here);
+            fill_ballot(s, &ballot); /* the callback may have invalidated it */
         }
     }
     announce_sections(s);

@@ -44,12 +44,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
 struct section_record *
 sections_find(const struct server *s, enum section_record_kind kind, uint64_t id)
 {
-    LIST_EACH(node, &s->sections->records[kind])
-    {
-        if (RECORD_OF(node)->id == id)
-            return RECORD_OF(node);
-    }
-    return NULL;
+    return map_get(&s->sections->by_id[kind], id);
 }
 
 static struct section_record *
@@ -63,6 +58,8 @@ find_or_add_record(struct server *s, enum section_record_kind kind, uint64_t id)
     r->id   = id;
     buf_init(&r->body, 0);
     list_init(&r->unpublished);
+    list_init(&r->unanswered);
+    map_add(&s->sections->by_id[kind], id, r);
     list_push_back(&s->sections->records[kind], &r->link);
     return r;
 }
@@ -72,12 +69,15 @@ free_record(struct section_record *r)
 {
     list_remove(&r->link);
     buf_fini(&r->body);
+    map_fini(&r->by_label);
     mem_free(r);
 }
 
 static void
 set_body(struct section_record *r, struct str body)
 {
+    map_fini(&r->by_label);
+    map_init(&r->by_label);
     buf_reset(&r->body);
     CHECK(buf_add(&r->body, body) == ERR_OK);
 }
@@ -218,7 +218,7 @@ sections_on_record(struct server *s, const struct record *stored)
         break;
     case SECTION_AUTOMATON:
         if (s->sections->on_automaton)
-            s->sections->on_automaton(s);
+            s->sections->on_automaton(s, r->id);
         break;
     case SECTION_CLUSTER:
     case SECTION_POSTED:
@@ -275,6 +275,7 @@ sections_flush(struct server *s)
         r->number    = server_own_publishes(s).taken;
         r->is_urgent = false;
         list_remove(node);
+        list_move_back(&s->sections->unanswered, &r->unanswered);
     }
     return true;
 }
@@ -282,22 +283,22 @@ sections_flush(struct server *s)
 static void
 on_retry(void *ctx)
 {
-    struct server       *s          = ctx;
-    struct own_publishes own        = server_own_publishes(s);
-    bool                 is_waiting = false;
-    for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++) {
-        LIST_EACH(node, &s->sections->records[kind])
-        {
-            struct section_record *r = RECORD_OF(node);
-            if (r->number != 0 && own.lost >= r->number) {
-                r->is_urgent = true;
-                queue_record(s, r);
-            }
-            if (own.answered >= r->number)
-                r->number = 0;
-            is_waiting |= r->number != 0 || !list_is_empty(&r->unpublished);
+    struct server       *s   = ctx;
+    struct own_publishes own = server_own_publishes(s);
+    LIST_EACH(node, &s->sections->unanswered)
+    {
+        struct section_record *r = LIST_OF(node, struct section_record, unanswered);
+        if (r->number != 0 && own.lost >= r->number) {
+            r->is_urgent = true;
+            queue_record(s, r);
+        }
+        if (own.answered >= r->number) {
+            r->number = 0;
+            list_remove(node);
         }
     }
+    bool is_waiting =
+        !list_is_empty(&s->sections->unanswered) || !list_is_empty(&s->sections->unpublished);
     sections_flush(s);
     if (is_waiting)
         server_timer(s, &s->sections->retry, mono_after(server_now(s), RETRY_MS));
@@ -340,9 +341,11 @@ forget_deleted_partners(struct server *s)
     LIST_EACH(node, &s->sections->records[SECTION_BROKER])
     {
         struct section_record *r = RECORD_OF(node);
-        if (r->body.n == 0 && r->number == 0 && list_is_empty(&r->unpublished) &&
-            r->id != sections_own_id(s))
+        if (r->body.n == 0 && list_is_empty(&r->unanswered) && list_is_empty(&r->unpublished) &&
+            r->id != sections_own_id(s)) {
+            map_remove(&s->sections->by_id[SECTION_BROKER], r->id, r);
             free_record(r);
+        }
     }
 }
 
@@ -420,6 +423,7 @@ sections_open(struct server *s)
     for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++)
         list_init(&all->records[kind]);
     list_init(&all->unpublished);
+    list_init(&all->unanswered);
     list_init(&all->runners);
     list_init(&all->damaged);
     all->retry    = (struct loop_timer){.fire = on_retry, .ctx = s};
@@ -449,8 +453,10 @@ sections_close(struct server *s)
 {
     if (!s->sections)
         return;
-    for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++)
+    for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++) {
         free_records(&s->sections->records[kind]);
+        map_fini(&s->sections->by_id[kind]);
+    }
     free_records(&s->sections->damaged);
     buf_fini(&s->sections->timed_mutes);
     announcements_free(s->sections->announcements);

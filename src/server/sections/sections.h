@@ -28,6 +28,7 @@
 #define SERVER_SECTIONS_SECTIONS_H
 
 #include "base/buf.h"
+#include "base/map.h"
 #include "core/types/types_record.h"
 #include "front/lifecycle.h"
 #include "io/loop.h"
@@ -56,8 +57,10 @@ enum section_record_kind {
 struct section_record {
     struct list link;        /* in sections.records */
     struct list unpublished; /* in sections.unpublished */
+    struct list unanswered;  /* in sections.unanswered, while `number` is set */
     uint64_t    id;
-    struct buf  body; /* empty: the record is deleted */
+    struct buf  body;     /* empty: the record is deleted */
+    struct map  by_label; /* runner.c indexes `body` here; each change empties it */
     /* The place of `body` among the writes of all brokers. */
     uint64_t    lamport, stream;
     uint64_t    number; /* among the server's own publishes, until that is answered; or 0 */
@@ -69,7 +72,8 @@ struct section_record {
 };
 
 struct sections {
-    struct list           records[SECTION_RECORD_KINDS], unpublished;
+    struct list           records[SECTION_RECORD_KINDS], unpublished, unanswered;
+    struct map            by_id[SECTION_RECORD_KINDS];
     struct list           runners;
     struct announcements *announcements;
     /* The positions of bridges that the start found damaged.  The id is 0 if the key is unreadable.
@@ -84,7 +88,7 @@ struct sections {
      * `label` is "KIND NAME".  May be NULL. */
     void (*on_orphan)(struct server *s, struct str label);
     /* Called when a SECTION_AUTOMATON record has arrived.  May be NULL. */
-    void (*on_automaton)(struct server *s);
+    void (*on_automaton)(struct server *s, uint64_t id);
     /* Merges two SECTION_MUTE records, like position_merge_records().  May be NULL. */
     bool (*merge_mutes)(const struct server *s, struct str winner, struct str loser,
                         struct buf *out);

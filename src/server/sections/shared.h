@@ -20,7 +20,7 @@
 
 enum {
     SHARED_BYTES_MAX = 32 << 10, /* of one section */
-    /* Each change causes an election (runner.h), whose work grows with the square of this. */
+    /* Each change parses all shared sections again. */
     SHARED_MAX = 256,
 };
 #define SHARED_TOO_LARGE "a shared section has at most 32 KiB: split it into several"

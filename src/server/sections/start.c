@@ -116,7 +116,7 @@ start_note_section(struct server *s, uint64_t subject, bool has_position)
 {
     struct fields f;
     bool          is_needed = server_past(s).is_behind;
-    for (struct list *node = NULL; next_fields(s, &node, &f);)
+    for (struct list *node = NULL; !is_needed && !has_position && next_fields(s, &node, &f);)
         is_needed |= f.subject == subject;
     if (is_needed && !has_position && server_broker(s) && !start_is_open(s, subject))
         write_record(s, subject, 0);
