@@ -2,12 +2,15 @@
  *
  * A body is {"t":35,"n":17}, where `n` counts the readings.  The sensor of the last room goes on
  * after the faults, and the others fall silent.  An operator deletes the first room now and then.
+ * *Probes* die and recover, each in its own way.  After the faults, only the last one is alive.
  * A run has these clients only with `--clients rooms`.
  *
  * The rules need only the files at the end, and no history, so they are checked here:
  *
  *     alarm_agrees_with_reading  at each broker, each alarm's state follows the last reading
  *     alarm_changes_only         while brokers only restart one by one, no state is repeated
+ *     dead_probe_is_noticed      at each broker, exactly the dead probes are on with "no-data"
+ *     live_probe_is_not_blamed   while brokers only restart one by one, "no-data" follows a pause
  *     reading_is_republished     each reading has a copy; with `every`, the last one has
  *     reading_is_copied_once     while brokers only restart one by one, it has only one */
 #include "sim/whole/clients/cast.h"
@@ -26,11 +29,21 @@ struct sensor {
     uint32_t      room;
 };
 
+enum death { DEATH_SILENT, DEATH_WORDS, DEATH_STUCK_TIME, DEATH_PASSING, DEATHS };
+
+struct mortal_probe {
+    struct caller caller;
+    enum death    death;
+    bool          is_dead;
+    int64_t       measured_ms;
+};
+
 static struct {
-    bool          is_active;
-    uint32_t      reading_count;
-    struct sensor sensor[ROOMS];
-    struct caller eraser;
+    bool                is_active;
+    uint32_t            reading_count;
+    struct sensor       sensor[ROOMS];
+    struct mortal_probe probe[DEATHS];
+    struct caller       eraser;
     /* The highest Lamport time among the readings of the first room, now and at the last deletion.
      */
     uint64_t newest_stamp, deleted_stamp;
@@ -43,6 +56,7 @@ rooms_configure(struct buf *sections)
              "[alarm \"warm\"]\ntopic = room/+\nwhen = value('t') > 30\nuntil = value('t') < 28\n"
              "[alarm \"slow\"]\ntopic = room/+\nwhen = value('t') > 30\nfor = 2s\n"
              "[alarm \"quiet\"]\ntopic = room/+\nsilent = 10s\n"
+             "[alarm \"probe\"]\ntopic = room/probe/+\nwhen = value('t') > 30\nno-data = 10s\n"
              "[republish \"copy\"]\ntopic = room/+ -> room/copy/+\n"
              "[republish \"calm\"]\ntopic = room/+ -> room/calm/+\nevery = 2s\n");
 }
@@ -64,6 +78,29 @@ send_reading(void *ctx)
              ++rooms.reading_count);
     world_trace("room/%u has the reading %s", s->room, body);
     caller_request(&s->caller, cast_any_broker(), request, str_of(body), ANSWER_MS);
+}
+
+/* In the body, `at` is the simulator's time, which no fault of a clock changes. */
+static void
+send_probe_reading(void *ctx)
+{
+    static const char *const words[] = {"null", "\"nan\"", "\"unavailable\"", "\"unknown\""};
+    struct mortal_probe     *p       = ctx;
+    char                     request[TEXT_BYTES], body[TEXT_BYTES];
+    bool is_busy = cast.phase == PHASE_BUSY, has_clock = p->death == DEATH_STUCK_TIME;
+    p->is_dead = is_busy ? p->is_dead != world_chance(12) : p->death != DEATH_PASSING;
+    if (p->caller.is_waiting || (p->is_dead && p->death == DEATH_SILENT))
+        return;
+    if (!p->is_dead || p->measured_ms == 0)
+        p->measured_ms = world_wall_ms();
+    snprintf(request, sizeof request, "POST /topics/room/probe/%d\nHearsay-Meta-%s: %lld",
+             (int)p->death, has_clock ? "measured" : "sent", (long long)p->measured_ms);
+    const char *value = is_busy && world_chance(30) ? "35" : "20";
+    snprintf(body, sizeof body, "{\"t\":%s,\"alive\":%d,\"at\":%llu}",
+             p->is_dead && !has_clock ? words[CAST_ONE_OF(0, 1, 2, 3)] : value, !p->is_dead,
+             (unsigned long long)world_now_ms());
+    world_trace("room/probe/%d has the reading %s", (int)p->death, body);
+    caller_request(&p->caller, cast_any_broker(), request, str_of(body), ANSWER_MS);
 }
 
 static void
@@ -95,6 +132,12 @@ troupe_rooms(void)
         s->caller.secret = cast.secret;
         cast_repeat(50, s->room == 2 ? 20000 : 2500, send_reading, s);
         cast_on_stir(send_reading, s);
+    }
+    for (struct mortal_probe *p = rooms.probe; p < rooms.probe + DEATHS; p++) {
+        p->death = (enum death)(p - rooms.probe);
+        caller_init(&p->caller, "probe", SITE_OUTSIDE, NULL, NULL);
+        p->caller.secret = cast.secret;
+        cast_repeat(500, 3000, send_probe_reading, p);
     }
     caller_init(&rooms.eraser, "eraser", SITE_OUTSIDE, NULL, NULL);
     rooms.eraser.secret = cast.secret;
@@ -134,7 +177,7 @@ rooms_await_hearing(struct caller *c)
     "  FROM message WHERE topic LIKE 'room/_' AND json_valid(body)), "                             \
     "state AS (SELECT topic, CAST(body AS TEXT) ->> 'state' AS state, "                            \
     "  CAST(substr(CAST(headers AS TEXT), instr(CAST(headers AS TEXT), 'alarm-stamp: ') + 13) "    \
-    "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%/room/%') "
+    "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%/room/_') "
 
 /* A state may have a cause that is newer than the last reading of the log, if a fault has lost
  * that reading.  It is then right, too.  If the newest reading is deleted, a topic has none, even
@@ -158,10 +201,25 @@ rooms_await_hearing(struct caller *c)
     TABLES "SELECT topic || ' is on without a reading' FROM state WHERE state = 'on' AND "         \
            "substr(topic, -6) NOT IN (SELECT topic FROM reading)"
 #define REPEATED_STATES                                                                            \
-    TABLES "SELECT topic || ' repeats ' || body FROM (SELECT topic, body, body ->> 'state' AS "    \
-           "state, lag(body ->> 'state', 1, 'off') OVER (PARTITION BY topic ORDER BY lamport) AS " \
-           "before FROM message WHERE topic LIKE '$alarms/%/room/%' AND topic NOT LIKE '%/0') "    \
+    TABLES "SELECT topic || ' repeats ' || body FROM (SELECT *, "                                  \
+           "lag(state, 1, 'off') OVER (PARTITION BY topic ORDER BY lamport) AS before FROM ("      \
+           "SELECT *, ifnull(body ->> 'reason', body ->> 'state') AS state FROM message "          \
+           "WHERE topic LIKE '$alarms/%/room/%' AND topic NOT LIKE '%/room/0')) "                  \
            "WHERE state = before"
+#define UNNOTICED_PROBES                                                                           \
+    "SELECT p.topic || ' has the state ' || ifnull(CAST(s.body AS TEXT), 'none') FROM latest p "   \
+    "LEFT JOIN retained s ON s.topic = '$alarms/probe/' || p.topic "                               \
+    "WHERE p.topic LIKE 'room/probe/_' AND coalesce(CAST(s.body AS TEXT) ->> 'reason', "           \
+    "CAST(s.body AS TEXT) ->> 'state', 'off') <> iif(p.topic LIKE '%/3', 'off', 'no-data')"
+/* A state names the last fresh value.  The next one may be on its way for ANSWER_MS of the 10 s. */
+#define BLAMED_PROBES                                                                              \
+    TABLES                                                                                         \
+    ", probe AS MATERIALIZED (SELECT * FROM message WHERE topic LIKE 'room/probe/_') "             \
+    "SELECT s.topic || ' has ignored ' || next.body FROM message s, probe last, probe next "       \
+    "WHERE s.topic = '$alarms/probe/' || last.topic AND s.body LIKE '%no-data%' AND "              \
+    "instr(s.headers, 'alarm-fresh: ' || last.lamport || char(10)) AND "                           \
+    "next.topic = last.topic AND next.lamport > last.lamport AND next.body ->> 'alive' "           \
+    "AND (next.body ->> 'at') - (last.body ->> 'at') < 4000"
 /* A crash may lose the copy of a reading with QoS 0, and the last room has a reading on its way. */
 #define MISSING_COPIES                                                                             \
     TABLES "SELECT body || ' is not in ' || target FROM reading, (SELECT 'copy' AS target UNION "  \
@@ -238,12 +296,14 @@ rooms_judge(void)
             continue;
         inspect_file(broker, COUNTS, count_states, NULL);
         expect_no_row("alarm_agrees_with_reading", broker, wrong_states);
+        expect_no_row("dead_probe_is_noticed", broker, UNNOTICED_PROBES);
         if (!may_lack_messages) {
             expect_no_row("alarm_agrees_with_reading", broker, STATES_WITHOUT_READING);
             expect_no_row("reading_is_republished", broker, MISSING_COPIES);
         }
         if (is_orderly) {
             expect_no_row("alarm_changes_only", broker, REPEATED_STATES);
+            expect_no_row("live_probe_is_not_blamed", broker, BLAMED_PROBES);
             expect_no_row("reading_is_copied_once", broker, REPEATED_COPIES);
         }
     }

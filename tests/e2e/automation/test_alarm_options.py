@@ -31,6 +31,10 @@ def sentences(broker):
         (ALARM + "when = value_of('$hearsay/record')", False, "one topic"),
         (ALARM + "when = " + " + ".join(f"value_of('t{i}')" for i in range(9)), False, "at most 8"),
         (ALARM + "when = 1\nfield = t", False, "belongs to `silent`"),
+        (ALARM + "silent = 1h\nno-data = 1h", False, "belongs to `when`"),
+        (ALARM + "when = 1\ndevice = d/#", False, "belongs to `no-data`"),
+        (ALARM + "topic = u\nwhen = 1\nno-data = 1h\ndevice = d/#", False, "several topics"),
+        (ALARM + 'when = 1\nno-data = 1h\n[topic "#"]\nstore = no', True, "never stored"),
         (ALARM + "when = 1\nmessage = printf('%s, topic)", False, "format must be"),
         (COPY + "topic = a -> $alarms\nlevel = body", False, "belong to the broker"),
         (COPY + "topic = a -> $hearsay\nlevel = body", False, "line 2"),
@@ -47,6 +51,15 @@ def test_a_condition_needs_no_stored_readings(tmp_path):
     (tmp_path / "hearsay.conf").write_text(ALARM + 'when = value() > 1\n[topic "t"]\nstore = no\n')
     done = hearsay("broker", "--check-config", "--config", "hearsay.conf", cwd=tmp_path)
     assert done.returncode == 0 and "never stored" not in done.stderr, done.stderr
+
+
+def test_a_dead_probe_shows_in_the_state_the_status_and_a_trial(cluster):
+    broker = start(cluster, ALARM + "when = value() > 0", "no-data = 100ms", "device = plug/#")
+    broker.publish("t", "nan")
+    wait_for(lambda: sentences(broker) == ["t has had no fresh value for 100ms."])
+    assert "a topic has had no value since 20" in broker.cli("status").stdout
+    config = f"{broker.folder}/{broker.port}.conf"
+    wait_for(lambda: '"reason":"no-data"' in broker.cli("try", "--config", config, "a").stdout)
 
 
 def test_the_command_mutes_an_alarm(cluster):

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from support.cluster import BIN, JETSTREAM, free_ports, wait_for
+from support.cluster import BIN, JETSTREAM, cluster_key, free_ports, wait_for
 from support.imports import KEEP, OLD, import_table, undo_id
 from support.mixed_cluster import RELEASE_0_4
 from support.releases import build
@@ -63,6 +63,16 @@ def test_a_member_that_nobody_has_met_counts_as_older_until_it_is_forgotten(clus
     assert f"127.0.0.1:{dead} has not shown its release" in says and f"'hearsay forget 127.0.0.1:{dead}'" in says
     assert broker.cli("forget", f"127.0.0.1:{dead}").returncode == 0
     assert not objection(broker)
+
+
+def test_no_data_is_not_shared_beside_the_last_release(cluster):
+    options = ["--shared-sections=yes", *cluster_key(cluster)]
+    new, old = cluster.make(2, args=options)
+    switch(old, build(RELEASE_0_4))
+    cluster.wait_linked()
+    section = "[alarm a]\ntopic = t\nwhen = value() > 1\n"
+    wait_for(lambda: new.http("PUT", "/sections/alarm/a", section).status < 300, 30, "the section")
+    assert new.http("PUT", "/sections/alarm/a", section + "no-data = 1h").json()["code"] == "older_broker"
 
 
 def muted(broker):

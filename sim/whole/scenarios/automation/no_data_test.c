@@ -1,0 +1,212 @@
+/* Broken if an alarm stays off while its sensor is dead, or blames a sensor that is alive. */
+#include "sim/whole/scenarios/kit.h"
+
+#include <string.h>
+
+#define WARM "topic = room/+\nwhen = value('t') > 30\n"
+#define WATCHFUL WARM "no-data = 20s\n"
+#define COLD "{\"t\":20}"
+#define HOT "{\"t\":35}"
+#define DEAD "{\"t\":\"nan\"}"
+#define BATTERY "{\"battery\":80}"
+
+static void
+pass_seconds(uint64_t seconds)
+{
+    world_run_for(seconds * 1000);
+}
+
+static void
+start_with_alarm(uint32_t brokers, const char *options)
+{
+    open_cluster(brokers, false);
+    machine_set_sections(ALL_BROKERS, text_of("[alarm a]\n%s\n", options));
+    start_cluster(brokers);
+    pass_seconds(5);
+}
+
+/* Publishes the body every 2 s.  Header lines may follow the topic. */
+static void
+report(const char *topic, const char *body, int seconds)
+{
+    for (int i = 0; i < seconds; i += 2) {
+        hang_up(expect_http(201, A, text_of("POST /topics/%s", topic), body));
+        pass_seconds(2);
+    }
+}
+
+static void
+restart(void)
+{
+    stop_broker(A);
+    pass_seconds(60);
+    start_broker(A);
+    await_cluster();
+    pass_seconds(1);
+}
+
+/* Returns the reason or else the state of each message, with a "+" for a reminder. */
+static const char *
+states(void)
+{
+    return query(A,
+                 "SELECT ifnull(b ->> 'reason', b ->> 'state') || iif(b ->> 'reminder', '+', '') "
+                 "FROM (SELECT CAST(body AS TEXT) AS b FROM log WHERE kind IN ('message', "
+                 "'late') AND topic GLOB '$alarms/a/room/*' ORDER BY lamport, id)");
+}
+
+static const char *
+reported(uint32_t broker, const char *key)
+{
+    return member_of(http_begin(broker, "GET /cluster", ""), text_of("connectors.0.%s", key));
+}
+
+SCENARIO(no_word_for_a_missing_value_is_fresh)
+{
+    static const char *const bodies[] = {
+        DEAD,         BATTERY, "{\"t\":null}", "{\"t\":\"Unavailable\"}", "{\"t\":\"unknown\"}",
+        "{\"t\":NaN}"};
+    start_with_alarm(1, WATCHFUL
+                     "[alarm b]\ntopic = room/+\nwhen = text('t') IS 'hot'\nno-data = 20s\n"
+                     "[alarm c]\ntopic = room/+\nsilent = 20s\nfield = t");
+    report("room/2", BATTERY, 2);
+    for (size_t i = 0; i < 2 * (sizeof bodies / sizeof *bodies); i++) {
+        report("room/1", i % 2 ? bodies[i / 2] : COLD, 22);
+        for (const char *name = "abc"; *name; name++)
+            expect_number(read_metric(A, text_of("alarms_on{name=\"%c\"}", *name)), i % 2);
+    }
+    expect_that(strstr(retained(A, "$alarms/a/room/1"), "room/1 has had no fresh value for 20s."));
+}
+
+SCENARIO(the_condition_decides_again_when_values_return)
+{
+    start_with_alarm(1, WATCHFUL "until = value('t') < 28\nfor = 5s");
+    report("room/1", DEAD, 22);
+    report("room/1", "{\"t\":29}", 2);
+    expect_that(strstr(retained(A, "$alarms/a/room/1"), "again."));
+    report("room/1", HOT, 2);
+    report("room/1", DEAD, 22);
+    restart();
+    expect_text(states(), "no-data off on no-data");
+    report("room/1", "{\"t\":29}", 2);
+    expect_that(!strstr(retained(A, "$alarms/a/room/1"), "no fresh value"));
+    report("room/1", COLD, 2);
+    expect_text(states(), "no-data off on no-data on off");
+}
+
+SCENARIO(restarts_neither_hide_nor_invent_missing_values)
+{
+    start_with_alarm(1, WARM "no-data = 1m");
+    report("room/1", COLD, 2);
+    for (int i = 0; i < 4; i++) {
+        restart();
+        report("room/1", BATTERY, 16);
+        expect_that(i >= 2 || is_text(states(), ""));
+    }
+    expect_text(states(), "no-data");
+}
+
+SCENARIO(a_reading_whose_own_time_stands_still_is_not_fresh)
+{
+    start_with_alarm(1, WATCHFUL);
+    const long long now_ms = world_wall_ms();
+    for (int i = 0; i < 24; i++) {
+        report(text_of("room/1\nHearsay-Meta-measured: %lld", now_ms - i % 2), COLD, 2);
+        if (i == 15)
+            restart();
+    }
+    expect_text(states(), "no-data");
+    report("room/1\nHearsay-Meta-measured: 2001-01-01T00:00:00Z", COLD, 22);
+    expect_text(states(), "no-data off no-data");
+}
+
+SCENARIO(another_topic_of_the_condition_does_not_stand_in_for_the_sensor)
+{
+    start_with_alarm(1, "topic = room/+\nwhen = value('t') > value_of('limit')\nno-data = 20s");
+    report("limit", "30", 2);
+    report("room/1", COLD, 2);
+    for (int i = 0; i < 12; i++)
+        report("limit", i % 2 ? "31" : "32", 2);
+    report("room/1", HOT, 2);
+    expect_text(states(), "no-data on");
+}
+
+SCENARIO(a_living_device_keeps_the_last_value_fresh)
+{
+    start_with_alarm(1, "topic = room/1\nwhen = value('t') > 30\nno-data = 20s\ndevice = room/#");
+    report("room/1", COLD, 2);
+    report("room/1", BATTERY, 24);
+    report("room/uptime", "7", 24);
+    restart();
+    pass_seconds(12);
+    expect_text(states(), "");
+    report("room/LWT", "Offline", 12);
+    report("room/uptime", "7", 2);
+    expect_text(states(), "no-data off");
+    report("room/1", DEAD, 2);
+    report("room/1", BATTERY, 22);
+    restart();
+    report("room/uptime", "7", 2);
+    expect_text(states(), "no-data off no-data");
+}
+
+SCENARIO(a_named_topic_is_missed_without_any_message_until_the_option_goes)
+{
+    start_with_alarm(1, "topic = room/1\nwhen = value('t') > 30\nno-data = 20s");
+    pass_seconds(10);
+    expect_text(states(), "");
+    pass_seconds(10);
+    restart();
+    expect_text(states(), "no-data");
+    machine_set_sections(A, "[alarm a]\n" WARM);
+    machine_reload(A);
+    expect_within(PATIENCE_MS, is_text(states(), "no-data off"));
+}
+
+SCENARIO(missing_values_follow_mutes_reminders_and_retirement)
+{
+    start_with_alarm(1, WATCHFUL "repeat = 10s");
+    expect_http(200, A, "POST /alarms/a/mute?for=30s", "");
+    report("room/1", DEAD, 28);
+    expect_text(states(), "");
+    pass_seconds(16);
+    expect_text(states(), "no-data no-data+");
+    restart();
+    report("room/1\nHearsay-Retain: 1", "", 2);
+    report("room/2", COLD, 2);
+    expect_http(200, A, "DELETE /topics/room/2", "");
+    pass_seconds(30);
+    restart();
+    pass_seconds(30);
+    expect_text(states(), "no-data no-data+ no-data+ off");
+}
+
+SCENARIO(an_unplugged_broker_misses_no_values)
+{
+    start_with_alarm(2, WATCHFUL);
+    report("room/1", COLD, 2);
+    net_isolate(1u << B);
+    report("room/1?acks=1", COLD, 60);
+    expect_text(reported(B, "state"), "paused");
+    report("room/1?acks=1", DEAD, 22);
+    net_heal_all();
+    pass_seconds(60);
+    expect_text(states(), "no-data");
+}
+
+SCENARIO(without_the_option_only_the_status_tells)
+{
+    char since[40] = "";
+    start_with_alarm(1, WARM);
+    report("room/1", COLD, 2);
+    strncat(since, reported(A, "last_value_time"), sizeof since - 1);
+    expect_text(reported(A, "topics_without_value"), "0");
+    report("room/1", DEAD, 30);
+    report("room/2", COLD, 2);
+    restart();
+    expect_text(reported(A, "no_value_since"), since);
+    expect_text(reported(A, "topics_without_value"), "1");
+    expect_text(states(), "");
+}
+
+SCENARIOS_MAIN
