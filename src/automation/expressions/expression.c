@@ -37,7 +37,6 @@ static const char functions[] =
 
 struct expression {
     struct fields_cache *const *cache;
-    sqlite3                    *db;
     sqlite3_stmt               *statement;
     struct threshold           *threshold; /* NULL unless the expression is that simple */
     const struct entry         *message;   /* while it runs */
@@ -49,18 +48,31 @@ struct expression {
     char                        section[LABEL_BYTES], option[SECTION_NAME_BYTES_MAX + 1];
 };
 
+/* All expressions share one database, because opening one costs several times as much as compiling
+ * an expression, and a reload may compile thousands.  Only the main thread uses it. */
+static struct shared_database {
+    sqlite3           *db;
+    struct expression *compiling, *running;
+} shared;
+
+static struct expression *
+expression_of(sqlite3_context *call)
+{
+    return ((struct shared_database *)sqlite3_user_data(call))->running;
+}
+
 /* ---- the functions that read the message ---- */
 
 static const struct entry *
 message_of(sqlite3_context *call)
 {
-    return ((const struct expression *)sqlite3_user_data(call))->message;
+    return expression_of(call)->message;
 }
 
 static void
 note_field(sqlite3_context *call, bool is_real)
 {
-    struct expression *x = sqlite3_user_data(call);
+    struct expression *x = expression_of(call);
     x->result.has_field |= is_real;
     x->result.has_placeholder |= !is_real;
 }
@@ -127,7 +139,7 @@ argument_text(int count, sqlite3_value **arguments, int index)
 static bool
 find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct field_text *field)
 {
-    struct expression *x    = sqlite3_user_data(call);
+    struct expression *x    = expression_of(call);
     struct str         path = argument_text(count, arguments, 0);
     if (message_of(call)->body.n > READING_BODY_BYTES_MAX)
         sqlite3_result_error(call, "the body is longer than 1 MiB", -1);
@@ -153,7 +165,7 @@ static bool
 find_other_field(sqlite3_context *call, int count, sqlite3_value **arguments,
                  struct field_text *field)
 {
-    const struct expression  *x     = sqlite3_user_data(call);
+    const struct expression  *x     = expression_of(call);
     const struct other_field *other = find_other(x->others, argument_text(count, arguments, 0),
                                                  argument_text(count, arguments, 1));
     if (!other || !other->has_value)
@@ -223,7 +235,7 @@ read_text_of(sqlite3_context *call, int count, sqlite3_value **arguments)
 static void
 keep_result(sqlite3_context *call, int count, sqlite3_value **arguments)
 {
-    struct expression *x    = sqlite3_user_data(call);
+    struct expression *x    = expression_of(call);
     int                type = sqlite3_value_type(arguments[0]);
     (void)count;
     x->result.is_null   = type == SQLITE_NULL;
@@ -243,9 +255,11 @@ static int
 authorize(void *ctx, int action, const char *unused, const char *name, const char *database,
           const char *trigger)
 {
-    struct expression *x = ctx;
+    struct expression *x = ((struct shared_database *)ctx)->compiling;
     char               word[32];
     (void)unused, (void)database, (void)trigger;
+    if (!x) /* SQLite compiles an accepted statement again, or threshold.c reads a number */
+        return SQLITE_OK;
     if (action == SQLITE_SELECT)
         return ++x->select_count == 1 ? SQLITE_OK : SQLITE_DENY;
     if (action != SQLITE_FUNCTION)
@@ -255,7 +269,7 @@ authorize(void *ctx, int action, const char *unused, const char *name, const cha
 }
 
 static void
-open_database(struct expression *x)
+open_database(void)
 {
     static const struct {
         const char *name;
@@ -269,16 +283,16 @@ open_database(struct expression *x)
                {"value_of", 2, read_value_of},  {"text_of", 1, read_text_of},
                {"text_of", 2, read_text_of}};
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* as store_open(), which may come too late */
-    CHECK(sqlite3_open_v2(":memory:", &x->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) ==
-          SQLITE_OK);
-    sqlite3_db_config(x->db, SQLITE_DBCONFIG_LOOKASIDE, NULL, 0, 0);
-    sqlite3_limit(x->db, SQLITE_LIMIT_LENGTH, EXPRESSION_TEXT_BYTES_MAX);
-    sqlite3_limit(x->db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, PATTERN_BYTES_MAX);
-    sqlite3_limit(x->db, SQLITE_LIMIT_VARIABLE_NUMBER, 0);
+    CHECK(sqlite3_open_v2(":memory:", &shared.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
+                          NULL) == SQLITE_OK);
+    sqlite3_db_config(shared.db, SQLITE_DBCONFIG_LOOKASIDE, NULL, 0, 0);
+    sqlite3_limit(shared.db, SQLITE_LIMIT_LENGTH, EXPRESSION_TEXT_BYTES_MAX);
+    sqlite3_limit(shared.db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, PATTERN_BYTES_MAX);
+    sqlite3_limit(shared.db, SQLITE_LIMIT_VARIABLE_NUMBER, 0);
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
-        CHECK(sqlite3_create_function(x->db, own[i].name, own[i].argument_count, SQLITE_UTF8, x,
-                                      own[i].run, NULL, NULL) == SQLITE_OK);
-    sqlite3_set_authorizer(x->db, authorize, x);
+        CHECK(sqlite3_create_function(shared.db, own[i].name, own[i].argument_count, SQLITE_UTF8,
+                                      &shared, own[i].run, NULL, NULL) == SQLITE_OK);
+    sqlite3_set_authorizer(shared.db, authorize, &shared);
 }
 
 static const char *
@@ -406,15 +420,18 @@ expression_read_line(const struct config_section *section, const struct config_s
     snprintf(x->option, sizeof x->option, "%s", option);
     snprintf(x->section, sizeof x->section, "%s %s", section->kind, section->name);
     snprintf(sql, sizeof sql, STATEMENT, line->value);
-    open_database(x);
-    if (sqlite3_prepare_v2(x->db, sql, -1, &x->statement, NULL) == SQLITE_OK) {
-        sqlite3_set_authorizer(x->db, NULL, NULL); /* SQLite may compile the statement again */
-        x->threshold = threshold_read(str_of(line->value), x->db);
+    if (!shared.db)
+        open_database();
+    shared.compiling = x;
+    int code         = sqlite3_prepare_v2(shared.db, sql, -1, &x->statement, NULL);
+    shared.compiling = NULL;
+    if (code == SQLITE_OK) {
+        x->threshold = threshold_read(str_of(line->value), shared.db);
         *out         = x;
         return ERR_OK;
     }
-    const char *advice = advise_on(sqlite3_errmsg(x->db));
-    describe_mistake(x->db, strcmp(section->kind, "hook") != 0, reason);
+    const char *advice = advise_on(sqlite3_errmsg(shared.db));
+    describe_mistake(shared.db, strcmp(section->kind, "hook") != 0, reason);
     expression_free(x);
     return config_section_refuse(section, option, problem, "%s; %s", reason, advice);
 }
@@ -432,7 +449,6 @@ expression_free(struct expression *x)
     if (!x)
         return;
     sqlite3_finalize(x->statement);
-    sqlite3_close(x->db);
     buf_fini(&x->text);
     mem_free(x->threshold);
     mem_free(x);
@@ -457,7 +473,7 @@ static void
 note_failure(struct expression *x, int code, const struct entry *e, struct failure_tally *failures)
 {
     char        topic[PRINTABLE_QUOTED_BYTES];
-    struct str  error  = str_of(sqlite3_errmsg(x->db));
+    struct str  error  = str_of(sqlite3_errmsg(shared.db));
     const char *remedy = code == SQLITE_TOOBIG ? "; a text may have 64 KiB" : "";
     failure_tally_add(failures, "`%s` has failed for a message: %.*s%s", x->option,
                       STR_ARG(str_trim(str_cut(error, 0, str_index(error, '\'')))), remedy);
@@ -472,9 +488,10 @@ expression_run(struct expression *x, const struct entry *e, struct failure_tally
 {
     if (x->threshold && e->body.n <= READING_BODY_BYTES_MAX)
         return threshold_run(x->threshold, x->cache ? *x->cache : NULL, e->body);
-    x->message = e;
-    x->result  = (struct expression_result){.is_null = true, .text = STR("")};
-    int code   = sqlite3_step(x->statement);
+    shared.running = x;
+    x->message     = e;
+    x->result      = (struct expression_result){.is_null = true, .text = STR("")};
+    int code       = sqlite3_step(x->statement);
     if (code != SQLITE_DONE && code != SQLITE_ROW)
         note_failure(x, code, e, failures);
     sqlite3_reset(x->statement);
