@@ -3,48 +3,16 @@
 
 import {STATES} from "./alarm_states.js";
 import {askJson} from "./broker.js";
+import {forOlderBrokers, optionsOfService, SERVICE_OPTIONS, serviceOf, SERVICES} from "./phone_services.js";
+import {toast} from "./pin.js";
 import {freeName, OptionsForm, saveSection, sections} from "./sections.js";
 import {button, findAs, make, pause} from "./words.js";
 
-/**
- * @typedef {import("./sections.js").Section} Section
- * @typedef {import("./sections.js").Options} Options
- */
+/** @typedef {import("./sections.js").Section} Section */
 
 const TEST_WAIT_S = 600; // the longest `timeout` of a hook
 const START_TRIES = 20;
 const START_PAUSE_MS = 100;
-
-/**
- * The recipes of docs/reference/HOOKS.md. `adjust` completes the address that the user has pasted.
- * @type {Record<string, {help: string, example: string, options: Options, adjust?: (url: string) => string}>}
- */
-const SERVICES = {
-  ntfy: {
-    help: "Install the ntfy app, and subscribe to a topic that nobody can guess. Enter your server and that topic here.",
-    example: "ntfy.sh/your-secret-topic",
-    options: {body: "text('message')", header: ["Priority: high"]},
-    adjust: url => (url.includes("?") ? url : `${url}?title={2}`),
-  },
-  slack: {
-    help: "Add an incoming webhook to a channel, and paste its address here.",
-    example: "hooks.slack.com/services/…",
-    options: {
-      body: "json_object('text', replace(replace(replace(text('message'), '&', '&amp;'), '<', '&lt;'), '>', '&gt;'))",
-    },
-  },
-  discord: {
-    help: "Add a webhook in the settings of a channel, and paste its address here.",
-    example: "discord.com/api/webhooks/…",
-    options: {body: "json_object('content', text('message'), 'allowed_mentions', json_object('parse', json_array()))"},
-    adjust: url => url.replace("/api/webhooks/", "/api/v10/webhooks/") + (url.includes("?") ? "" : "?wait=true"),
-  },
-  json: {
-    help: "The broker posts each change of an alarm as JSON to this address, such as that of a webhook trigger.",
-    example: "http://…:8123/api/webhook/…",
-    options: {"content-type": "auto"},
-  },
-};
 
 const dialog = findAs("phone", HTMLDialogElement);
 const name = findAs("phone-name", HTMLInputElement);
@@ -130,12 +98,24 @@ export function testerOf(phone) {
   return [button("Send a test", test, `Send a test to ${phone}`), result];
 }
 
+/** While the address is empty, a saved phone keeps its options. */
 function applyService() {
-  const {help, example, options, adjust = url => url} = SERVICES[service.value];
-  const url = address.value.trim().replace(/^(?![a-z]+:\/\/)(?=.)/i, "https://");
+  const {help, example} = SERVICES[service.value];
+  const typed = address.value.trim();
+  const saved = edited?.options ?? {};
+  const options = typed
+    ? optionsOfService(service.value, typed, `${location.origin}${location.pathname}#alarms`)
+    : saved;
   findAs("phone-help", HTMLElement).textContent = help;
   address.placeholder = example;
-  form.change({body: "", header: [], "content-type": "", ...options, url: url && adjust(url)});
+  address.required = !edited || service.value !== serviceOf(saved);
+  form.change(Object.fromEntries(SERVICE_OPTIONS.map(option => [option, options[option] ?? ""])));
+  if (edited && !saved.merge && !["batch", "wait", "parallel", "ordered-by"].some(option => saved[option]))
+    form.change({merge: typed && "yes"});
+  // Without `query`, the web UI has given an ntfy phone one header, for its priority. Other headers are the user's.
+  const hasPriority = serviceOf(saved) === "ntfy" && !saved.query && saved.header?.length === 1;
+  if (hasPriority && ["", String(saved.header)].includes(String(form.read().header)))
+    form.change({header: typed ? [] : saved.header});
 }
 
 /** @param {Section} [phone] the phone to change; without it, the dialog adds one */
@@ -143,14 +123,34 @@ export async function editPhone(phone) {
   await form.load();
   edited = phone;
   findAs("phone-title", HTMLElement).textContent = phone ? `Change “${phone.name}”` : "Add a phone";
-  findAs("phone-guide", HTMLElement).hidden = details.open = phone !== undefined;
-  address.required = !phone;
+  findAs("phone-new", HTMLElement).hidden = phone !== undefined;
+  findAs("phone-kept", HTMLElement).hidden = !phone;
+  details.open = false;
+  if (phone) service.value = serviceOf(phone.options);
   name.value = phone?.name ?? freeName("hook", "phone");
   address.value = problem.textContent = "";
   // A new hook begins a little earlier, so that it does not miss an alarm that is saved next, and fires at once.
-  form.reset(phone?.options ?? {topic: [`${STATES}#`], start: "10s"});
-  if (!phone) applyService();
+  form.reset(phone?.options ?? {topic: [`${STATES}#`], start: "10s", merge: "yes"});
+  applyService();
   dialog.showModal();
+}
+
+async function savePhone() {
+  const typed = address.value.trim();
+  const phone = {kind: "hook", name: name.value.trim(), options: form.read(), version: edited?.version};
+  if (typed && service.value === "ntfy" && !/^(\w+:\/\/)?[^/]+\/[^/]/.test(typed))
+    throw new Error(`Enter the server and the topic, as in ${SERVICES.ntfy.example}.`);
+  try {
+    await saveSection(phone);
+  } catch (refusal) {
+    const {code} = /** @type {{code?: string}} */ (refusal);
+    details.open ||= code === "bad_section";
+    if (code !== "older_broker" || !typed) throw refusal;
+    await saveSection({...phone, options: forOlderBrokers(service.value, phone.options)});
+    toast(
+      "A broker runs an older release, so this phone gets each notification separately. After the upgrade, enter its address again.",
+    );
+  }
 }
 
 service.addEventListener("change", applyService);
@@ -159,9 +159,7 @@ dialog.addEventListener("submit", async event => {
   event.preventDefault();
   save.disabled = true;
   try {
-    if (!edited && service.value === "ntfy" && !/^(\w+:\/\/)?[^/]+\/[^/]/.test(address.value.trim()))
-      throw new Error(`Enter the server and the topic, as in ${SERVICES.ntfy.example}.`);
-    await saveSection({kind: "hook", name: name.value.trim(), options: form.read(), version: edited?.version});
+    await savePhone();
     dialog.close();
   } catch (refusal) {
     problem.textContent = `The phone was not saved. ${/** @type {Error} */ (refusal).message}`;

@@ -57,7 +57,7 @@ find_line_flaw(const struct config *config, const struct config_section *section
     }
     bool is_condition = str_eq(name, STR("when")) || str_eq(name, STR("until"));
     if (!is_condition && !str_eq(name, STR("body")) && !str_eq(name, STR("changed")) &&
-        !str_eq(name, STR("level")) &&
+        !str_eq(name, STR("level")) && !str_eq(name, STR("query")) &&
         !(str_eq(name, STR("message")) && strpbrk(line->value, "('")))
         return false;
 

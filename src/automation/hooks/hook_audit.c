@@ -97,8 +97,10 @@ struct hook_audit {
     struct http_client *client;
     struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
     struct mark sending_point;   /* unless this is zero, `sending.topic` is a point's subject */
-    uint64_t    salt, retry_ms;
-    struct mono retry_at;
+    struct hook_state *merged;   /* the further states of that correction */
+    uint32_t           merged_count;
+    uint64_t           salt, retry_ms;
+    struct mono        retry_at;
 };
 
 #define NOTE_OF(node) LIST_OF(node, struct note, link)
@@ -110,7 +112,7 @@ hook_state_of(const struct entry *e)
     if (!str_starts(e->topic, STR(ALARM_TOPICS)) || !headers_have_retain(e->headers) ||
         !(is_on || str_starts(e->body, STR(ALARM_STATE_OFF))))
         return (struct hook_state){0};
-    return (struct hook_state){hash64(e->topic) | 1, e->lamport, is_on};
+    return (struct hook_state){hash64(e->topic) | 1, e->lamport, .is_on = is_on};
 }
 
 /* ---- the cluster ---- */
@@ -325,7 +327,7 @@ load_notes(struct hook_audit *a)
     a->record_id    = (a->owner.worker->group ^ sections_own_id(a->server)) | 1;
     struct str rest = sections_get(a->server, SECTION_POSTED, a->record_id), line;
     while (text_next_line(&rest, &line)) {
-        struct hook_state state;
+        struct hook_state state = {0};
         if (line.n <= DIGITS_HEX64 || !digits_read_hex64(line.p, &state.topic) ||
             !str_to_u64(str_cut(line, DIGITS_HEX64 + 1, line.n), &state.lamport))
             continue;
@@ -353,15 +355,22 @@ end_correction(struct hook_audit *a, struct hook_state state, bool is_accepted)
         set_note(a, state, false);
     else
         give_up_state(a, state);
+    if (is_accepted && state.lane != 0) {
+        bool is_unstored = state.lamport <= a->waiting_stamp;
+        hook_merge_close_lane(a->owner.merger, state.lane, server_now(a->server));
+        hook_merge_on_accepted(a->owner.merger, state.topic, is_unstored ? state.lamport : 0);
+    }
 }
 
 static void
 on_answer(void *ctx, const struct http_client_answer *answer)
 {
-    struct hook_audit         *a     = ctx;
-    const struct hook_options *o     = *a->owner.options;
-    struct hook_state          state = a->sending;
-    a->sending.topic                 = 0;
+    struct hook_audit         *a            = ctx;
+    const struct hook_options *o            = *a->owner.options;
+    struct hook_state          state        = a->sending;
+    uint32_t                   merged_count = a->merged_count;
+    a->sending.topic                        = 0;
+    a->merged_count                         = 0;
     if (answer->was_withdrawn)
         return;
     if (answer->status / 100 != 2)
@@ -369,14 +378,18 @@ on_answer(void *ctx, const struct http_client_answer *answer)
     if (hook_post_is_accepted(o, answer)) {
         a->retry_ms = 0;
         end_correction(a, state, true);
+        for (uint32_t i = 0; i < merged_count; i++)
+            end_correction(a, a->merged[i], true);
         return;
     }
-    if (hook_options_is_rejection(o, answer->status) || answer->status == 410)
+    if (merged_count == 0 &&
+        (hook_options_is_rejection(o, answer->status) || answer->status == 410))
         end_correction(a, state, false);
-    uint64_t own_ms   = a->retry_ms > 0 ? 2 * a->retry_ms : o->retry_ms;
-    uint64_t asked_ms = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
-                                                                         : HOOK_RETRY_AFTER_MS_MAX;
-    a->retry_ms       = own_ms < HOOK_PROBE_MS_MAX ? own_ms : HOOK_PROBE_MS_MAX;
+    bool     is_missing = answer->status == 404 && hook_url_has_fixed_path(o->url);
+    uint64_t first_ms   = o->retry_ms < HOOK_PROBE_MS_MAX ? o->retry_ms : HOOK_PROBE_MS_MAX;
+    uint64_t asked_ms   = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
+                                                                           : HOOK_RETRY_AFTER_MS_MAX;
+    a->retry_ms         = a->retry_ms > 0 ? hook_probe_next_ms(a->retry_ms, is_missing) : first_ms;
     a->retry_at =
         mono_after(server_now(a->server), asked_ms > a->retry_ms ? asked_ms : a->retry_ms);
 }
@@ -390,28 +403,94 @@ are_corrections_outdated(void *ctx)
            (a->has_outdated_corrections && a->diskless_since.ms == MONO_NEVER.ms);
 }
 
+/* Returns the lane of the note's correction, or 0. */
+static uint64_t
+find_lane(const struct hook_audit *a, const struct note *n)
+{
+    return (*a->owner.options)->merges ? hook_merge_lane_of(n->present->entry) : 0;
+}
+
+/* Returns false, and ends the note's correction, if the hook leaves the state out. */
+static bool
+screen_correction(struct hook_audit *a, struct note *n)
+{
+    struct entry e = *n->present->entry;
+    if (server_is_deleted(a->server, &e) ||
+        !hook_options_shape(*a->owner.options, &e, a->owner.failures) ||
+        (find_lane(a, n) != 0 && hook_merge_cover(a->owner.merger, n->present->entry))) {
+        drop_note(a, n);
+        return false;
+    }
+    return true;
+}
+
+/* Fills `states` with the correction of `first` and the others of its lane, and returns their
+ * number. After a failure, a correction goes alone, because the summary may have been to blame. */
+static uint32_t
+gather_lane(struct hook_audit *a, const struct note *first, const struct entry **states)
+{
+    const uint64_t lane  = a->retry_ms == 0 ? find_lane(a, first) : 0;
+    uint32_t       count = 1;
+    states[0]            = first->present->entry;
+    LIST_EACH(node, &a->wrong)
+    {
+        struct note *n = LIST_OF(node, struct note, wrong_link);
+        if (lane == 0 || count == HOOK_BATCH_MAX)
+            break;
+        if (n != first && find_lane(a, n) == lane && screen_correction(a, n))
+            states[count++] = n->present->entry;
+    }
+    a->merged = mem_resize(a->merged, count * sizeof *a->merged);
+    for (uint32_t i = 1; i < count; i++) {
+        a->merged[i - 1]      = hook_state_of(states[i]);
+        a->merged[i - 1].lane = lane;
+    }
+    return count;
+}
+
 /* The note moves to the end of `wrong`, so that a correction that fails holds up no other. */
 static void
 send_correction(struct hook_audit *a, struct note *n)
 {
-    const struct hook_options *o     = *a->owner.options;
-    struct entry               e     = *n->present->entry;
-    struct hook_state          state = hook_state_of(&e);
+    if (!screen_correction(a, n))
+        return;
+    const struct hook_options *o = *a->owner.options;
+    const struct entry        *states[HOOK_BATCH_MAX];
+    uint32_t                   count = gather_lane(a, n, states);
+    struct hook_state          state = hook_state_of(states[0]);
     struct hook_post           post  = {0};
     bool     is_first = n->debt.lamport != 0 && !dates_from_cut(a, n); /* the usual id will do */
     uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
-    if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
-        hook_post_make_extra(&post, o, &e, is_first ? 0 : tag)) {
+    if (hook_post_shape_and_make(&post, o, states, count, is_first && count == 1 ? 0 : tag)) {
+        a->merged_count  = count - 1;
         a->sending       = state;
+        a->sending.lane  = find_lane(a, n);
         a->sending_point = (struct mark){0};
         post.is_outdated = are_corrections_outdated;
         list_remove(&n->wrong_link);
         list_push_back(&a->wrong, &n->wrong_link);
         hook_post_send(&post, o, a->client, on_answer, a);
+    } else if (count > 1) {
+        a->retry_ms = o->retry_ms;
     } else {
         drop_note(a, n);
     }
     hook_post_fini(&post);
+}
+
+static void
+send_next_correction(struct hook_audit *a)
+{
+    LIST_EACH(node, &a->wrong)
+    {
+        struct note *n = LIST_OF(node, struct note, wrong_link);
+        if (mono_reached(server_now(a->server),
+                         hook_merge_due_time(a->owner.merger, find_lane(a, n)))) {
+            send_correction(a, n);
+            return;
+        }
+    }
+    a->retry_at = mono_after(server_now(a->server), ROUND_MS / 2);
 }
 
 static void
@@ -430,6 +509,12 @@ send_point(struct hook_audit *a)
         end_correction(a, state, false);
     }
     hook_post_fini(&post);
+}
+
+void
+hook_audit_end_backoff(struct hook_audit *a)
+{
+    a->retry_at = (struct mono){0};
 }
 
 uint64_t
@@ -587,6 +672,11 @@ take_waiting_states(struct hook_audit *a)
         struct note *n = obtain_note(a, topic);
         n->debt        = (struct debt){0};
         plan_correction(a, n, copy_to_page(e));
+        /* The broker's own sentence describes a full disk best, so that state becomes the speaker.
+         */
+        if (find_lane(a, n) != 0 &&
+            filter_match(STR(ALARM_TOPICS "+/$SYS/brokers/+/disk"), e->topic))
+            screen_correction(a, n);
         a->waiting_stamp = e->lamport > a->waiting_stamp ? e->lamport : a->waiting_stamp;
     }
 }
@@ -717,7 +807,7 @@ hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
     }
     while (!list_is_empty(&a->wrong) && may_send && !are_corrections_outdated(a) &&
            a->sending.topic == 0 && mono_reached(server_now(a->server), a->retry_at))
-        send_correction(a, LIST_OF(a->wrong.next, struct note, wrong_link));
+        send_next_correction(a);
     while (!list_is_empty(&a->points.due) && may_send && a->sending.topic == 0 &&
            mono_reached(server_now(a->server), a->retry_at))
         send_point(a);
@@ -758,5 +848,6 @@ hook_audit_free(struct hook_audit *a)
     vector_fini(&a->healed);
     map_fini(&a->by_topic);
     hook_points_fini(&a->points);
+    mem_free(a->merged);
     mem_free(a);
 }

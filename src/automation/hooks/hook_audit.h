@@ -20,7 +20,7 @@
  *
  * On a full disk, the group stands still, and new states wait in memory (core/unstored.h).  If no
  * other broker takes the hook over, these states become corrections, too.  The group posts them
- * once more when they are stored.
+ * once more when they are stored, unless the hook merges.
  *
  * Written points get corrections, too; hook_points.h finds them.
  *
@@ -45,6 +45,7 @@ struct hook_audit_owner {
     const struct own_worker          *worker;
     const struct hook_options *const *options;
     struct failure_tally             *failures;
+    struct hook_merger               *merger;
 };
 struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
 void               hook_audit_free(struct hook_audit *a);
@@ -62,6 +63,8 @@ void hook_audit_set_diskless(struct hook_audit *a, bool is_diskless);
 /* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause, and
  * `is_stalled` is true while messages wait because requests fail. */
 void hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled);
+/* Ends the wait after a failed correction, because the endpoint may be another one now. */
+void hook_audit_end_backoff(struct hook_audit *a);
 /* Returns the number of corrections that the endpoint has not accepted yet. */
 uint64_t hook_audit_backlog(const struct hook_audit *a);
 /* Returns whether a correction waits, and the last request for one has failed. */

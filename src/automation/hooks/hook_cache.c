@@ -83,6 +83,8 @@ hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry
         job->is_unwanted = is_unwanted;
         job->state       = e ? state : job->state;
         job->subject     = e ? subject : job->subject;
+        if (job->lane == 0 || job->state.lane == 0) /* a hold may have chosen another lane */
+            job->lane = job->state.lane;
         if (e)
             keep_message(c, job, e);
         else if (job->is_busy)

@@ -4,6 +4,8 @@
 #include "base/text.h"
 #include "base/when.h"
 #include "codec/base64.h"
+#include "codec/http_url.h"
+#include "codec/json.h"
 #include "core/topics/filter.h"
 #include "io/file.h"
 #include "io/tls_authorities.h"
@@ -95,10 +97,43 @@ hook_options_shape(const struct hook_options *o, struct entry *e, struct failure
     return expression_allows(o->when, e, failures) && hook_options_shape_body(o, e, failures);
 }
 
+/* A message whose `query` fails is posted without parameters. */
+static void
+write_parameters(const struct hook_options *o, const struct entry *e,
+                 struct failure_tally *failures)
+{
+    const struct expression_result object = expression_run(o->query, e, failures);
+    struct json_members            members;
+    const char                    *why;
+    buf_reset(o->parameters);
+    if (object.is_null)
+        return;
+    if (json_parse(object.text, &members, &why) != ERR_OK) {
+        failure_tally_add(failures,
+                          "the result of `query` is not a JSON object: use json_object()");
+        return;
+    }
+    uint8_t *room = mem_new(object.text.n);
+    for (const struct json_member *m = members.at; m < members.at + members.count; m++) {
+        struct str text;
+        if (m->value.kind == JSON_KIND_NULL)
+            continue;
+        buf_sayf(o->parameters, "%s", o->parameters->n > 0 || strchr(o->url, '?') ? "&" : "?");
+        CHECK(http_query_encode(o->parameters, json_key_text(m, room)) == ERR_OK);
+        buf_sayf(o->parameters, "=");
+        if (!json_text(&m->value, room, &text))
+            text = m->value.raw;
+        CHECK(http_query_encode(o->parameters, text) == ERR_OK);
+    }
+    mem_free(room);
+}
+
 bool
 hook_options_shape_body(const struct hook_options *o, struct entry *e,
                         struct failure_tally *failures)
 {
+    if (o->query)
+        write_parameters(o, e, failures);
     struct expression_result body = o->body ? expression_run(o->body, e, failures)
                                             : (struct expression_result){.text = e->body};
     e->body                       = body.text;
@@ -233,6 +268,10 @@ const struct section_option hook_option_table[] = {
      .help = "Only messages for which this is true are posted."},
     {"body", SECTION_TEXT, AT(body_text), .since = RELEASE_0_4_0,
      .help = "The body of the request; by default, that of the message."},
+    {"query", SECTION_TEXT, AT(query_text), .since = RELEASE_0_5_0,
+     .help = "Further parameters of the URL, such as json_object('title', text('alarm'))."},
+    {"merge", SECTION_FLAG, AT(merges), .since = RELEASE_0_5_0,
+     .help = "With yes, the further states of an alarm are posted together, once a minute."},
     {"format", SECTION_TEXT, AT(format), .since = RELEASE_0_4_0, .fallback = "message",
      .check = check_format,
      .help  = "message, or line-protocol to post the readings of the messages."},
@@ -284,6 +323,17 @@ check_combination(const struct hook_options *o, struct buf *problem)
         return config_section_refuse(o->section, batch_option, problem,
                                      "a batch mixes topics, so its url cannot have placeholders: "
                                      "remove them, or remove this line");
+    if (o->batch > 0 && *o->query_text != '\0')
+        return config_section_refuse(
+            o->section, batch_option, problem,
+            "a batch mixes messages, so it cannot have a `query`: remove one of the two");
+    if (o->merges && (o->batch > 0 || o->parallel > 1 || o->ordered_by > 0))
+        return config_section_refuse(
+            o->section,
+            o->batch > 0      ? batch_option
+            : o->parallel > 1 ? "parallel"
+                              : "ordered-by",
+            problem, "`merge` collects and orders the states itself: remove one of the two");
     if (strcmp(o->method, "GET") == 0 && (o->batch > 0 || *o->body_text != '\0'))
         return config_section_refuse(
             o->section, o->batch > 0 ? batch_option : "body", problem,
@@ -296,6 +346,7 @@ hook_options_read(struct config_section *section, struct buf *problem)
 {
     struct hook_options *o = mem_new(sizeof *o);
     o->section             = config_section_hold(section);
+    o->parameters          = mem_new(sizeof *o->parameters);
     buf_init(&o->headers, 0);
     enum err e = config_section_read(section, hook_option_table, o, problem);
     if (e == ERR_OK && strcmp(o->format, "line-protocol") == 0)
@@ -308,6 +359,8 @@ hook_options_read(struct config_section *section, struct buf *problem)
         e = expression_read(section, "when", &o->when, problem);
     if (e == ERR_OK)
         e = expression_read(section, "body", &o->body, problem);
+    if (e == ERR_OK)
+        e = expression_read(section, "query", &o->query, problem);
     if (e == ERR_OK)
         e = read_lines(o, "secret-file", o->secret_file, add_key, problem);
     if (e == ERR_OK)
@@ -340,6 +393,9 @@ hook_options_free(struct hook_options *o)
     hook_lines_free(o->lines);
     expression_free(o->when);
     expression_free(o->body);
+    expression_free(o->query);
+    buf_fini(o->parameters);
+    mem_free(o->parameters);
     tls_authorities_drop(o->authorities);
     explicit_bzero(o->key, sizeof o->key);
     mem_free(o);

@@ -18,15 +18,17 @@ struct hook_key {
 
 struct hook_options {
     struct config_section *section; /* a reference, which keeps the texts below alive */
-    const char            *method, *format, *content_type, *when_text, *body_text;
+    const char            *method, *format, *content_type, *when_text, *body_text, *query_text;
     const char            *url, *start, *reject_status, *secret_file, *header_file, *ca_file;
     struct section_values  topic, header;
     uint64_t               parallel, ordered_by, attempts, timeout_ms, retry_ms, wait_ms;
     uint64_t               batch; /* 0: each request has the body of one message */
+    bool                   merges;
 
-    struct buf            filters;     /* the lines `topic`, as group_filter() has them */
-    struct expression    *when, *body; /* may be NULL */
-    struct hook_lines    *lines;       /* NULL unless the format is line-protocol */
+    struct buf            filters;             /* the lines `topic`, as group_filter() has them */
+    struct expression    *when, *body, *query; /* may be NULL */
+    struct buf           *parameters;          /* the last result of `query`, encoded for a URL */
+    struct hook_lines    *lines;               /* NULL unless the format is line-protocol */
     char                  target[HOOK_TARGET_BYTES];
     struct buf            headers; /* those of `header` and `header_file`, each followed by '\n' */
     struct x509_store_st *authorities; /* NULL for an endpoint without TLS */
@@ -49,8 +51,8 @@ hook_options_batch_size(const struct hook_options *o)
     return o->batch > 0 ? (uint32_t)o->batch : 1;
 }
 
-/* Applies `when`, `body` and `format`.  Returns false if the message is not to be posted. Otherwise
- * e->body is the body to post, which is valid until the next call. */
+/* Applies `when`, `query`, `body` and `format`.  Returns false if the message is not to be posted.
+ * Otherwise e->body and o->parameters make up the request, and are valid until the next call. */
 bool hook_options_shape(const struct hook_options *o, struct entry *e,
                         struct failure_tally *failures);
 /* Does the same without `when`. */

@@ -9,6 +9,7 @@
 #include "front/render.h"
 #include "front/sender.h"
 #include "io/clock.h"
+#include "automation/hooks/hook_summary.h"
 #include "history/decode/body_fields.h"
 #include "history/decode/line_protocol.h"
 
@@ -151,8 +152,8 @@ add_line(struct buf *out, struct str text)
 /* A receiver drops a request whose id it has seen.  So a batch has the id of an earlier one only if
  * it has exactly the same messages. */
 static void
-write_batch(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
-            uint32_t count, char id[ID_BYTES])
+write_batch(struct hook_post *post, const struct hook_options *o,
+            const struct entry *const *messages, uint32_t count, char id[ID_BYTES])
 {
     struct buf ids;
     buf_init(&ids, 0);
@@ -177,8 +178,8 @@ write_batch(struct hook_post *post, const struct hook_options *o, struct entry *
 }
 
 static bool
-make_unsigned(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
-              uint32_t count, char id[ID_BYTES])
+make_unsigned(struct hook_post *post, const struct hook_options *o,
+              const struct entry *const *messages, uint32_t count, char id[ID_BYTES])
 {
     CHECK(count > 0 && count <= hook_options_batch_size(o));
     buf_init(&post->url, 0);
@@ -187,6 +188,11 @@ make_unsigned(struct hook_post *post, const struct hook_options *o, struct entry
     post->is_outdated = NULL;
     if (!hook_url_expand(str_of(o->url), messages[0]->topic, &post->url))
         return false;
+    if (o->query && o->parameters->n > 0) {
+        post->url.n--; /* the terminating zero */
+        render(&post->url, buf_str(o->parameters));
+        render(&post->url, STR("\0"));
+    }
     render(&post->headers, buf_str(&o->headers));
     if (o->batch > 0)
         write_batch(post, o, messages, count, id);
@@ -196,8 +202,8 @@ make_unsigned(struct hook_post *post, const struct hook_options *o, struct entry
 }
 
 bool
-hook_post_make(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
-               uint32_t count, struct wall now)
+hook_post_make(struct hook_post *post, const struct hook_options *o,
+               const struct entry *const *messages, uint32_t count, struct wall now)
 {
     char id[ID_BYTES];
     if (!make_unsigned(post, o, messages, count, id))
@@ -207,8 +213,8 @@ hook_post_make(struct hook_post *post, const struct hook_options *o, struct entr
 }
 
 bool
-hook_post_make_extra(struct hook_post *post, const struct hook_options *o, struct entry *message,
-                     uint64_t tag)
+hook_post_make_extra(struct hook_post *post, const struct hook_options *o,
+                     const struct entry *message, uint64_t tag)
 {
     char id[ID_BYTES];
     if (!make_unsigned(post, o, &message, 1, id))
@@ -217,6 +223,24 @@ hook_post_make_extra(struct hook_post *post, const struct hook_options *o, struc
         snprintf(id + strlen(id), sizeof id - strlen(id), "_%016llx", (unsigned long long)tag);
     hook_post_sign(post, o, id, wall_now());
     return true;
+}
+
+/* The caller has seen that `body` has a value for each message.  If it has none for their summary,
+ * the endpoint gets the summary as it is. */
+bool
+hook_post_shape_and_make(struct hook_post *post, const struct hook_options *o,
+                         const struct entry *const *messages, uint32_t count, uint64_t tag)
+{
+    struct buf   body = {0};
+    struct entry plain =
+        count > 1 ? hook_summary_make(messages, count, !o->body, &body) : **messages;
+    struct entry shaped = plain;
+    for (uint32_t i = 0; count > 1 && i < count; i++)
+        tag = 31 * tag + hash64(messages[i]->topic) + messages[i]->lamport;
+    bool has_value = hook_options_shape_body(o, &shaped, &(struct failure_tally){0});
+    bool fits      = hook_post_make_extra(post, o, has_value ? &shaped : &plain, tag);
+    buf_fini(&body);
+    return fits;
 }
 
 void

@@ -20,11 +20,15 @@ struct hook_post {
  * hook has the option `batch`.  Returns false if the topic does not fit into the URL.  The caller
  * calls hook_post_fini() in either case. */
 bool hook_post_make(struct hook_post *post, const struct hook_options *o,
-                    struct entry *const *messages, uint32_t count, struct wall now);
+                    const struct entry *const *messages, uint32_t count, struct wall now);
 /* Does the same for a correction or a test.  A `tag` other than 0 becomes part of the webhook-id,
  * so that the endpoint does not drop the request as a repeat. */
 bool hook_post_make_extra(struct hook_post *post, const struct hook_options *o,
-                          struct entry *message, uint64_t tag);
+                          const struct entry *message, uint64_t tag);
+/* Does the same for messages that have not been shaped.  Several are the states of one lane, and
+ * become a summary (hook_summary.h). */
+bool hook_post_shape_and_make(struct hook_post *post, const struct hook_options *o,
+                              const struct entry *const *messages, uint32_t count, uint64_t tag);
 void hook_post_fini(struct hook_post *post);
 
 /* Begins the request, as http_client_send() does. */

@@ -39,7 +39,7 @@ a_stored_header_adds_no_header(void **state)
                              .body    = STR("\xff")};
     struct hook_post    post;
     (void)state;
-    assert_true(hook_post_make(&post, &o, (struct entry *[]){&e}, 1, (struct wall){0}));
+    assert_true(hook_post_make(&post, &o, (const struct entry *[]){&e}, 1, (struct wall){0}));
     assert_false(str_holds(buf_str(&post.headers), STR("Evil:")));
     assert_true(
         str_starts(buf_str(&post.headers), STR("Content-Type: application/octet-stream\n")));

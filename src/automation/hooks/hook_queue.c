@@ -16,6 +16,7 @@ hook_queue_init(struct hook_queue *q)
 {
     *q = (struct hook_queue){0};
     list_init(&q->jobs);
+    hook_merge_init(&q->merger);
 }
 
 void
@@ -34,7 +35,7 @@ hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batch, ui
 uint32_t
 hook_queue_capacity(const struct hook_queue *q)
 {
-    return 2 * q->parallel * q->batch + HOOK_LOOKAHEAD;
+    return 2 * q->parallel * q->batch + HOOK_LOOKAHEAD + q->merge_room;
 }
 
 void
@@ -42,7 +43,7 @@ hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now)
 {
     struct hook_job *job = mem_new(sizeof *job);
     job->lease           = lease;
-    job->batch_max       = lease.attempt > 1 ? 1 : UINT32_MAX;
+    job->batch_max       = lease.attempt > 1 && q->merge_room == 0 ? 1 : UINT32_MAX;
     job->retry_at        = mono_after(now, q->has_waited ? 0 : q->wait_ms);
     list_init(&job->fetch_link);
     list_push_back(&q->jobs, &job->link);
@@ -88,9 +89,27 @@ hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *con
         if (preceding[--count] == JOB_OF(earlier))
             return false;
     JOB_OF(earlier)->holds_another = true;
+    if (JOB_OF(earlier)->lane != 0 && job->lane != 0) /* the job must not wait for another lane */
+        JOB_OF(earlier)->lane = job->lane;
     if (job->held_until.ms == 0)
         job->held_until = mono_after(now, HOOK_HOLD_MS);
     return !mono_reached(now, job->held_until);
+}
+
+/* A full queue opens the lanes early, because the states of other alarms could not enter it.  The
+ * last job has to be fetched first, so that the summary leaves out no state. */
+static struct mono
+find_lane_opening(const struct hook_queue *q, const struct hook_job *job)
+{
+    bool waits = job->lane != 0 && q->merge_room > 0 && job->batch_max == UINT32_MAX &&
+                 (q->count < hook_queue_capacity(q) || JOB_OF(q->jobs.prev)->published.ms == 0);
+    return waits ? hook_merge_due_time(&q->merger, job->lane) : AT_ONCE;
+}
+
+static bool
+do_jobs_take_turns(const struct hook_queue *q)
+{
+    return q->state == ENDPOINT_FAILING || q->state == ENDPOINT_MISSING;
 }
 
 /* Returns whether the job has failed, and the endpoint has accepted a later request. */
@@ -120,6 +139,10 @@ due_time(const struct hook_queue *q, const struct hook_job *job, bool has_batch)
     case ENDPOINT_FAILING: /* a new message should not wait long because of bad ones */
         return mono_after(q->down_at,
                           job->last_failure == 0 ? lesser(q->retry_ms, q->probe_ms) : q->probe_ms);
+    case ENDPOINT_MISSING:
+        return mono_after(q->down_at, job->last_failure == 0
+                                          ? lesser(HOOK_PROBE_MS_MAX, q->probe_ms)
+                                          : q->probe_ms);
     case ENDPOINT_UNAVAILABLE:
         return mono_after(q->down_at, q->probe_ms);
     case ENDPOINT_GONE:
@@ -135,13 +158,15 @@ find_due_job(struct hook_queue *q, struct mono now)
     bool             has_batch = has_whole_batch(q);
     LIST_EACH(node, &q->jobs)
     {
-        struct hook_job *job = JOB_OF(node);
-        struct mono      due = job->is_busy ? MONO_NEVER : due_time(q, job, has_batch);
-        due                  = mono_reached(due, job->held_until) ? due : job->held_until;
-        q->wake_at           = mono_min(q->wake_at, due);
+        struct hook_job *job     = JOB_OF(node);
+        struct mono      due     = job->is_busy ? MONO_NEVER : due_time(q, job, has_batch);
+        struct mono      opening = find_lane_opening(q, job);
+        due                      = mono_reached(due, opening) ? due : opening;
+        due                      = mono_reached(due, job->held_until) ? due : job->held_until;
+        q->wake_at               = mono_min(q->wake_at, due);
         if (!mono_reached(now, due))
             continue;
-        if (q->state != ENDPOINT_FAILING)
+        if (!do_jobs_take_turns(q))
             return job;
         if (!best || job->last_failure < best->last_failure)
             best = job;
@@ -164,12 +189,16 @@ hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
     if (!first)
         return 0;
 
-    /* Only jobs with the same history share a request, so that a suspect holds up no others. */
-    uint64_t limit = lesser(lesser(most, q->batch), first->batch_max);
-    uint32_t count = 0;
+    /* Only jobs with the same history share a request, so that a suspect holds up no others.  In
+     * a lane, each history would cost a minute, so there the rule applies only to probes. */
+    uint64_t lane          = q->merge_room > 0 ? first->lane : 0;
+    bool     is_whole_lane = lane != 0 && !do_jobs_take_turns(q);
+    uint64_t limit         = lesser(lane != 0 ? most : lesser(most, q->batch), first->batch_max);
+    uint32_t count         = 0;
     for (struct list *node = &first->link; node != &q->jobs && count < limit; node = node->next) {
         struct hook_job *job = JOB_OF(node);
-        if (job->is_busy || job->last_failure != first->last_failure ||
+        if (job->is_busy || (lane != 0 && job->lane != lane) ||
+            (!is_whole_lane && job->last_failure != first->last_failure) ||
             job->batch_max != first->batch_max)
             continue;
         job->is_busy  = true;
@@ -182,6 +211,16 @@ hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
 
 /* ---- outcomes ---- */
 
+/* A proxy also answers 404 while its backend restarts.  So beyond the usual limit, the interval
+ * grows slowly, and stays at about a quarter of the outage. */
+uint64_t
+hook_probe_next_ms(uint64_t last_ms, bool is_missing)
+{
+    return is_missing && last_ms >= HOOK_PROBE_MS_MAX
+               ? lesser(last_ms + last_ms / 4, HOOK_MISSING_MS_MAX)
+               : lesser(2 * last_ms, HOOK_PROBE_MS_MAX);
+}
+
 /* A request that was sent before the endpoint went down says nothing about its present state. */
 static void
 enter_state(struct hook_queue *q, enum endpoint_state state, struct mono now, uint64_t serial)
@@ -189,8 +228,9 @@ enter_state(struct hook_queue *q, enum endpoint_state state, struct mono now, ui
     if (q->state == ENDPOINT_GONE || (serial <= q->down_serial && state != ENDPOINT_GONE))
         return;
     if (state != ENDPOINT_UP) {
-        q->probe_ms =
-            lesser(q->state == ENDPOINT_UP ? q->retry_ms : 2 * q->probe_ms, HOOK_PROBE_MS_MAX);
+        q->probe_ms    = q->state == ENDPOINT_UP
+                             ? lesser(q->retry_ms, HOOK_PROBE_MS_MAX)
+                             : hook_probe_next_ms(q->probe_ms, state == ENDPOINT_MISSING);
         q->down_at     = now;
         q->down_serial = q->serial;
     }
@@ -217,7 +257,8 @@ judge_unknown_cause(struct hook_queue *q, struct mono now, struct hook_outcome o
     bool counts    = is_up && count == 1 && is_overtaken(q, jobs[0]);
     bool is_silent = outcome.result == HOOK_UNANSWERED && q->accepted_serial < outcome.serial;
     if (!is_up || ++q->failures >= HOOK_FAILURES_MAX || (is_silent && !counts))
-        enter_state(q, ENDPOINT_FAILING, now, outcome.serial);
+        enter_state(q, outcome.result == HOOK_MISSING ? ENDPOINT_MISSING : ENDPOINT_FAILING, now,
+                    outcome.serial);
     if (counts)
         return VERDICT_FAILED_ATTEMPT;
     for (uint32_t i = 0; i < count; i++) {
@@ -226,6 +267,8 @@ judge_unknown_cause(struct hook_queue *q, struct mono now, struct hook_outcome o
         jobs[i]->last_failure = outcome.serial;
         jobs[i]->retry_at     = mono_after(now, q->retry_ms);
     }
+    if (jobs[0]->lane != 0 && !(is_up && is_overtaken(q, jobs[0])))
+        return VERDICT_KEEP;
     return split_batch(jobs, count);
 }
 
@@ -241,12 +284,15 @@ hook_queue_judge(struct hook_queue *q, struct mono now, struct hook_outcome outc
         if (outcome.serial > q->accepted_serial)
             q->accepted_serial = outcome.serial;
         q->failures = 0;
+        if (jobs[0]->lane != 0)
+            hook_merge_close_lane(&q->merger, jobs[0]->lane, now);
         enter_state(q, ENDPOINT_UP, now, outcome.serial);
         return VERDICT_DONE;
     case HOOK_REJECTED:
         enter_state(q, ENDPOINT_UP, now, outcome.serial);
         return count == 1 ? VERDICT_FAILED_ATTEMPT : split_batch(jobs, count);
     case HOOK_FAILED:
+    case HOOK_MISSING:
     case HOOK_UNANSWERED:
         return judge_unknown_cause(q, now, outcome, jobs, count);
     case HOOK_UNAVAILABLE:

@@ -17,10 +17,15 @@
  * be a suspect that nothing else gets past, and must not silence the alarm for ever.  So a hold
  * ends after HOOK_HOLD_MS.
  *
+ * With `merge`, a request has all states that wait in one lane (hook_merge.h).  Their summary fails
+ * as one message does, and is halved only when it is to blame.  The halves do not wait for the
+ * lane.
+ *
  * A job is one message that the hook has leased.  The queue does no I/O and reads no clock. */
 #ifndef SERVER_HOOKS_HOOK_QUEUE_H
 #define SERVER_HOOKS_HOOK_QUEUE_H
 
+#include "automation/hooks/hook_merge.h"
 #include "server/dispatch/own_worker.h"
 
 enum {
@@ -29,6 +34,7 @@ enum {
      * look past messages that fail. */
     HOOK_LOOKAHEAD          = 64,
     HOOK_PROBE_MS_MAX       = 30000,
+    HOOK_MISSING_MS_MAX     = 900000,
     HOOK_HOLD_MS            = 600000,
     HOOK_RETRY_AFTER_MS_MAX = 3600000,
 };
@@ -37,6 +43,7 @@ enum {
 enum endpoint_state {
     ENDPOINT_UP,
     ENDPOINT_FAILING,     /* the messages may be to blame, so they take turns as probes */
+    ENDPOINT_MISSING,     /* likewise, but the URL may be gone for good, so probes are rarer */
     ENDPOINT_UNAVAILABLE, /* no message is to blame, so the oldest one is the probe */
     ENDPOINT_GONE,        /* nothing is sent */
 };
@@ -45,6 +52,7 @@ enum hook_result {
     HOOK_ACCEPTED,    /* 2xx */
     HOOK_REJECTED,    /* a status that blames the message */
     HOOK_FAILED,      /* a status that may have either cause */
+    HOOK_MISSING,     /* 404, for a path that is the same for all messages */
     HOOK_UNANSWERED,  /* the request was sent, and then the connection ended or the time ran out */
     HOOK_UNAVAILABLE, /* no connection, 429, or Retry-After */
     HOOK_GONE,        /* 410 */
@@ -56,6 +64,7 @@ enum hook_verdict { VERDICT_DONE, VERDICT_FAILED_ATTEMPT, VERDICT_KEEP };
 struct hook_state {
     uint64_t topic; /* a hash; 0: the message is no such state */
     uint64_t lamport;
+    uint64_t lane; /* 0 unless the hook merges the state */
     bool     is_on;
 };
 
@@ -70,6 +79,7 @@ struct hook_job {
 
     struct hook_state state;      /* zero until the first fetch */
     uint64_t          subject;    /* a hash; 0 if it has none, and until the first fetch */
+    uint64_t          lane;       /* the one in which it waits; 0: none, or not known yet */
     struct mono       held_until; /* zero unless the job has been held */
     bool              holds_another;
 
@@ -89,6 +99,9 @@ struct hook_queue {
     uint32_t    count;
     struct mono wake_at;    /* hook_queue_pick() finds nothing before this time */
     bool        has_waited; /* until the next request, new jobs do not wait for a batch */
+
+    struct hook_merger merger;
+    uint32_t merge_room; /* further leases for states that wait; 0: the hook does not merge */
 
     enum endpoint_state state;
     /* Requests are numbered from 1.  These are the latest one, the latest that was accepted, and
@@ -122,6 +135,9 @@ bool hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job
  * Returns 0 and sets `wake_at` if no request is due. */
 uint32_t hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
                          struct hook_job **jobs, uint32_t most);
+
+/* Returns the time until the next probe, after one that has followed a wait of `last_ms`. */
+uint64_t hook_probe_next_ms(uint64_t last_ms, bool is_missing);
 
 struct hook_outcome {
     uint64_t         serial; /* the value of q->serial right after hook_queue_pick() */

@@ -7,6 +7,7 @@
 #include "front/past.h"
 #include "io/clock.h"
 #include "io/http_client.h"
+#include "automation/alarms/rows.h"
 #include "automation/hooks/hook_audit.h"
 #include "automation/hooks/hook_cache.h"
 #include "automation/hooks/hook_lines.h"
@@ -33,6 +34,7 @@ struct request {
     struct list         link;
     struct hook_sender *sender;
     uint64_t            serial;
+    uint64_t            lane; /* 0 unless the queue has picked the states of a lane */
     uint32_t            count;
     struct hook_job    *job[];
 };
@@ -47,6 +49,7 @@ struct hook_sender {
     const char                *group; /* its name */
     struct http_client        *client;
     struct loop_timer          timer;
+    struct wall                configured_at;
     struct list                fetching, sent; /* of requests */
     uint32_t                   request_count;
     bool                       has_doubtful_leases; /* from a stall until the queue is empty */
@@ -208,6 +211,8 @@ accept_jobs(struct hook_sender *h, const struct request *r)
     h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
         hook_audit_on_accepted(h->audit, r->job[i]);
+        if (r->job[i]->lane != 0)
+            hook_merge_on_accepted(&h->queue.merger, r->job[i]->state.topic, 0);
         finish_job(h, r->job[i]);
     }
     if (r->count > 1)
@@ -233,7 +238,9 @@ classify_answer(const struct hook_options *o, const struct http_client_answer *a
         return HOOK_REJECTED;
     if (answer->status == 410)
         return HOOK_GONE;
-    return answer->status == 429 || answer->retry_after_ms > 0 ? HOOK_UNAVAILABLE : HOOK_FAILED;
+    if (answer->status == 429 || answer->retry_after_ms > 0)
+        return HOOK_UNAVAILABLE;
+    return answer->status == 404 && hook_url_has_fixed_path(o->url) ? HOOK_MISSING : HOOK_FAILED;
 }
 
 /* The group keeps the pointer to a dead letter's reason, so each reason is a literal. */
@@ -306,6 +313,13 @@ find_point_subject(const struct hook_options *o, const struct entry *e)
     return (3 * hash64(e->topic) + hash64(str_cut(e->body, time_at, e->body.n))) | 1;
 }
 
+/* A summary and the URL's parameters are made from the messages as they were published. */
+static bool
+caches_originals(const struct hook_options *o)
+{
+    return o->merges || o->query;
+}
+
 static void
 on_fetched(void *ctx, struct mark mark, const struct entry *e)
 {
@@ -317,6 +331,10 @@ on_fetched(void *ctx, struct mark mark, const struct entry *e)
     uint64_t          subject       = state.topic == 0 && e && !is_unwanted
                                           ? find_point_subject(h->options, &shaped)
                                           : state.topic;
+    if (state.topic != 0 && !is_unwanted && h->options->merges)
+        state.lane = hook_merge_lane_of(e);
+    if (e && !is_unwanted && caches_originals(h->options))
+        shaped = *e;
     hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted, state, subject);
 }
 
@@ -333,13 +351,14 @@ begin_request(struct hook_sender *h)
 {
     struct hook_job *jobs[HOOK_BATCH_MAX];
     uint32_t         fitting = (uint32_t)(1 + BATCH_BYTES_MAX / h->cache.average_bytes);
-    uint32_t         count =
-        hook_queue_pick(&h->queue, server_now(h->server), h->request_count, jobs, fitting);
+    uint32_t count = hook_queue_pick(&h->queue, server_now(h->server), h->request_count, jobs,
+                                     fitting < HOOK_BATCH_MAX ? fitting : HOOK_BATCH_MAX);
     if (count == 0)
         return NULL;
     struct request *r = mem_new(sizeof *r + count * sizeof(struct hook_job *));
     r->sender         = h;
     r->serial         = h->queue.serial;
+    r->lane           = h->options->merges ? jobs[0]->lane : 0;
     r->count          = count;
     memcpy(r->job, jobs, count * sizeof(struct hook_job *));
     list_push_back(&h->fetching, &r->link);
@@ -356,6 +375,16 @@ is_own_dead_letter(const struct hook_sender *h, struct str topic)
     struct str       rest   = str_cut(topic, prefix.n, topic.n);
     return str_starts(topic, prefix) &&
            str_eq(str_cut(rest, 0, str_index(rest, '/')), str_of(h->group));
+}
+
+/* The queue has picked the job before its lane was known.  Only a new state goes alone: after a
+ * restart or a takeover, the rest of its lane has waited already. */
+static bool
+must_join_lane(const struct hook_sender *h, const struct request *r, const struct hook_job *job)
+{
+    return r->lane == 0 && job->lane != 0 &&
+           (job->published.ms < h->configured_at.ms ||
+            !mono_reached(server_now(h->server), hook_merge_due_time(&h->queue.merger, job->lane)));
 }
 
 /* Reduces a fetched request to at most `most` messages.  The request ends before the first message
@@ -381,8 +410,15 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
             settle_job(h, job, (struct group_ending){.end = GROUP_DONE});
         } else if (job->is_unwanted) {
             finish_job(h, job);
-        } else if (hook_queue_hold(&h->queue, job, r->job, kept, server_now(h->server))) {
+        } else if (job->lane != 0 &&
+                   hook_merge_is_repeat(&h->queue.merger, job->state.topic, e->lamport)) {
+            finish_job(h, job);
+        } else if (must_join_lane(h, r, job) ||
+                   hook_queue_hold(&h->queue, job, r->job, kept, server_now(h->server))) {
             hook_queue_release(&h->queue, job);
+        } else if (job->lane != 0 && hook_merge_cover(&h->queue.merger, e)) {
+            hook_audit_on_accepted(h->audit, job);
+            finish_job(h, job);
         } else {
             r->job[kept++] = job;
             bytes += hook_cache_size_of(e);
@@ -398,22 +434,39 @@ is_request_outdated(void *ctx)
     return r->sender->has_doubtful_leases || hook_may_be_replaced(r->sender->server);
 }
 
+static int
+compare_states(const void *x, const void *y)
+{
+    const struct hook_job *a = *(struct hook_job *const *)x, *b = *(struct hook_job *const *)y;
+    return rank_compare(rank_of(a->message), rank_of(b->message));
+}
+
 static void
 send_request(struct hook_sender *h, struct request *r)
 {
-    struct hook_post post;
-    struct entry    *messages[HOOK_BATCH_MAX];
+    struct hook_post    post;
+    const struct entry *messages[HOOK_BATCH_MAX];
     CHECK(r->count > 0);
+    if (r->lane != 0)
+        qsort(r->job, r->count, sizeof(struct hook_job *), compare_states);
     for (uint32_t i = 0; i < r->count; i++)
         messages[i] = r->job[i]->message;
-    if (hook_post_make(&post, h->options, messages, r->count, wall_now())) {
+    if (caches_originals(h->options)
+            ? hook_post_shape_and_make(&post, h->options, messages, r->count, 0)
+            : hook_post_make(&post, h->options, messages, r->count, wall_now())) {
         for (uint32_t i = 0; i < r->count; i++)
             hook_cache_drop(&h->cache, r->job[i]);
         list_remove(&r->link);
         list_push_back(&h->sent, &r->link);
         post.is_outdated = is_request_outdated;
         hook_post_send(&post, h->options, h->client, on_answer, r);
-    } else { /* never a batch, whose URL has no placeholders */
+    } else if (r->count > 1) { /* only a state that goes alone can be blamed for its topic */
+        for (uint32_t i = 0; i < r->count; i++) {
+            r->job[i]->batch_max = (r->count + 1) / 2;
+            hook_queue_release(&h->queue, r->job[i]);
+        }
+        free_request(r);
+    } else {
         settle_job(
             h, r->job[0],
             (struct group_ending){GROUP_FAILED, 0, "its topic does not fit into the URL's path"});
@@ -429,7 +482,8 @@ send_if_fetched(struct hook_sender *h, struct request *r, enum hook_duty duty)
         if (!list_is_empty(&r->job[i]->fetch_link))
             return;
     /* The endpoint may have gone down, or the options may have changed, during the fetch. */
-    trim_request(h, r, duty == DUTY_SEND && r->serial > h->queue.down_serial ? h->queue.batch : 0);
+    uint32_t most = r->lane != 0 && h->options->merges ? r->count : h->queue.batch;
+    trim_request(h, r, duty == DUTY_SEND && r->serial > h->queue.down_serial ? most : 0);
     if (r->count > 0)
         send_request(h, r);
     else
@@ -503,7 +557,8 @@ hook_sender_new(struct server *s, const char *group, const struct hook_options *
                                                 .on_deletion = on_deletion,
                                                 .ctx         = h};
     own_worker_add(s, &h->worker);
-    h->audit = hook_audit_new((struct hook_audit_owner){&h->worker, &h->options, &h->failures});
+    h->audit = hook_audit_new(
+        (struct hook_audit_owner){&h->worker, &h->options, &h->failures, &h->queue.merger});
     hook_queue_init(&h->queue);
     hook_cache_init(&h->cache, &h->queue, &h->worker);
     list_init(&h->fetching);
@@ -518,13 +573,22 @@ void
 hook_sender_configure(struct hook_sender *h, const struct hook_options *options)
 {
     h->options            = options;
+    h->configured_at      = server_wall(h->server);
     h->warned_status      = -1;
     h->failure_warning_at = (struct mono){0};
     if (options->lines)
         options->lines->topics = &h->server->config->topics;
     hook_cache_drop_all(&h->cache); /* the topic may have changed */
+    hook_audit_end_backoff(h->audit);
     hook_queue_configure(&h->queue, (uint32_t)options->parallel, hook_options_batch_size(options),
                          options->retry_ms, options->wait_ms);
+}
+
+void
+hook_sender_set_merge_room(struct hook_sender *h, uint32_t count)
+{
+    h->queue.merge_room = count;
+    h->queue.wake_at    = (struct mono){0};
 }
 
 static void
@@ -551,5 +615,6 @@ hook_sender_free(struct hook_sender *h)
     {
         hook_queue_remove(&h->queue, LIST_OF(node, struct hook_job, link));
     }
+    hook_merge_fini(&h->queue.merger);
     mem_free(h);
 }

@@ -23,6 +23,8 @@ struct hook_sender *hook_sender_new(struct server *s, const char *group,
 void hook_sender_free(struct hook_sender *h);
 /* Uses these options for all further requests, and ends any pause. */
 void hook_sender_configure(struct hook_sender *h, const struct hook_options *options);
+/* Lets this many further states wait for their lanes.  `count` is 0 for a hook without `merge`. */
+void hook_sender_set_merge_room(struct hook_sender *h, uint32_t count);
 
 enum hook_duty {
     DUTY_SEND,

@@ -138,3 +138,9 @@ hook_url_expand(struct str url, struct str topic, struct buf *out)
     render(out, STR("\0"));
     return true;
 }
+
+bool
+hook_url_has_fixed_path(const char *url)
+{
+    return url[strcspn(url, "?{")] != '{';
+}

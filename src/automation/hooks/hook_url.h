@@ -20,5 +20,7 @@ void hook_url_target(struct str url, char target[HOOK_TARGET_BYTES]);
  * if the path would get an empty text, or a level "." or "..": servers take those for another path,
  * even when they are encoded. */
 bool hook_url_expand(struct str url, struct str topic, struct buf *out);
+/* Returns whether the path has no placeholder. */
+bool hook_url_has_fixed_path(const char *url);
 
 #endif

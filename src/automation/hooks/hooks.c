@@ -20,6 +20,7 @@
 enum {
     HOOKS_MAX      = 64,
     WINDOW_SUM_MAX = 2000, /* parallel times batch, over all hooks */
+    MERGE_ROOM_MAX = 900,  /* with the other leases of its hook, about one full request */
     DEFINE_MS      = 1000, /* a definition that has not taken effect is repeated after this time */
     WARNING_MS     = 60000,
     /* A coordinator that hands out messages sends a status each second. */
@@ -230,6 +231,26 @@ prepare_group(struct hook *h)
     return g && runs_here ? DUTY_WAIT : DUTY_GIVE_UP;
 }
 
+/* Divides the leases that the windows of all hooks leave over among the hooks with `merge`. */
+static void
+share_merge_room(struct server *s)
+{
+    int64_t spare = 2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD, count = 0;
+    LIST_EACH(node, &s->hooks->all)
+    {
+        const struct hook_options *o = HOOK_OF(node)->options;
+        spare -= (int64_t)(2 * o->parallel * hook_options_batch_size(o) + HOOK_LOOKAHEAD);
+        count += o->merges;
+    }
+    int64_t  share = count > 0 && spare > count ? spare / count : 1;
+    uint32_t room  = share < MERGE_ROOM_MAX ? (uint32_t)share : MERGE_ROOM_MAX;
+    LIST_EACH(node, &s->hooks->all)
+    {
+        hook_sender_set_merge_room(HOOK_OF(node)->sender,
+                                   HOOK_OF(node)->options->merges ? room : 0);
+    }
+}
+
 void
 hooks_turn(struct server *s)
 {
@@ -241,6 +262,7 @@ hooks_turn(struct server *s)
         if (choose_group_name(h)) {
             hook_sender_free(h->sender);
             h->sender = hook_sender_new(s, h->group_name, h->options);
+            share_merge_room(s);
         }
         h->duty = prepare_group(h);
         hook_sender_turn(h->sender, h->duty);
@@ -356,6 +378,7 @@ add_hook(struct server *s, struct hook_options *options)
     vector_init(&h->start);
     server_add_connector(s, &h->connector);
     list_push_back(&s->hooks->all, &h->link);
+    share_merge_room(s);
     if (hook_options_starts_at_latest(options, server_wall(s), &h->since) &&
         !dispatch_is_group_damaged(s, h->group_name))
         start_note_section(s, group_id_of(h), find_group(h));
@@ -415,15 +438,17 @@ apply_hook(struct server *s, void *running, void *options)
         list_init(&s->hooks->all);
     }
     const struct hook_options *o = options;
-    if (o->when || o->body)
+    if (o->when || o->body || o->query)
         fields_obtain_cache(&s->fields);
     expression_use_cache(o->when, &s->fields);
     expression_use_cache(o->body, &s->fields);
+    expression_use_cache(o->query, &s->fields);
     if (!h)
         return add_hook(s, options);
     hook_sender_configure(h->sender, options);
     hook_options_free(h->options);
     h->options = options;
+    share_merge_room(s);
     return h;
 }
 
@@ -436,6 +461,7 @@ remove_hook(struct server *s, void *running)
     if (!find_group(h))
         start_close(s, group_id_of(h));
     free_hook(h);
+    share_merge_room(s);
 }
 
 /* With hooks_turn(), a new hook starts before the next publish. */

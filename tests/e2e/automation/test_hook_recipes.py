@@ -22,8 +22,9 @@ HOSTILE = 'Wet "floor" <!channel> @everyone & ü\\\r\nX-Evil: 1'
 
 
 def start_with_recipe(cluster, name, url):
+    """Leaves `merge` to test_hook_merge.py, since it makes each further state wait for a minute."""
     write(cluster, "ntfy.headers", "Authorization: Bearer YOUR_TOKEN\n")
-    broker = start(cluster, ALARM, re.sub(r"https?://[^/]+", url, recipe(name)))
+    broker = start(cluster, ALARM, re.sub(r"https?://[^/]+", url, recipe(name).replace("merge = yes", "")))
     broker.publish("leak/cellar", json.dumps({"wet": True, "note": HOSTILE}))
     return broker
 
@@ -49,7 +50,7 @@ def test_ntfy_shows_an_alarm_that_began_while_it_was_down(cluster):
     broker.publish("leak/cellar", '{"wet":false}')
     wait_for(lambda: reports(broker)["phone"]["sent"] == 2, 30, "both requests")
     assert [(one["title"], one["priority"], one["message"]) for one in notifications()] == [
-        ("water", 4, HOSTILE), ("water", 4, "The alarm water has ended for leak/cellar.")]
+        ("water", 4, HOSTILE), ("water", 2, "The alarm water has ended for leak/cellar.")]
 
 
 @pytest.mark.long

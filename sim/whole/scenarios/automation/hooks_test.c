@@ -117,6 +117,20 @@ SCENARIO(an_outage_uses_up_no_attempts)
     expect_text(dead_letters(), "");
 }
 
+SCENARIO(a_url_that_is_gone_gets_ever_fewer_requests)
+{
+    start_with_hook(1, "attempts = 1");
+    answer.status = 404;
+    publish(A, "a b c d e f g h i j k l m n o p");
+    world_run_for(MINUTE_MS);
+    expect_that(requests <= 10);
+    world_run_for(MINUTE_MS * UINT64_C(19));
+    expect_that(requests <= 22);
+    answer.status = 200;
+    publish(A, "q");
+    expect_within(31000, is_text(sorted(accepted), "a b c d e f g h i j k l m n o p q"));
+}
+
 SCENARIO(a_bad_message_dies_once_another_one_is_accepted)
 {
     start_with_hook(1, "attempts = 3");
