@@ -128,7 +128,7 @@ export async function ask(path, {once = false, ...options} = {}) {
 
 export const askJson = async (path, options) => (await ask(path, options)).json();
 
-const NO_RIGHTS = {user: "", read: false, statistics: false, monitor: false, viewer: false, admin: false};
+const NO_RIGHTS = {user: "", read: false, statistics: false, points: false, monitor: false, viewer: false, admin: false};
 /** The answer of GET /rights. The views make no request that these rights forbid, because the broker would list it as a refusal. */
 export const rights = {...NO_RIGHTS};
 

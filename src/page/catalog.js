@@ -65,7 +65,11 @@ export async function load() {
   return round;
 }
 
-events.addEventListener("removed", () => { loadedAt = -Infinity; });
+/** Makes the next load() read the list. */
+export function expire() {
+  loadedAt = -Infinity;
+}
+events.addEventListener("removed", expire);
 
 /**
  * Returns a text by which "room 9" sorts before "Room 10", and the broker's own topics last. Digits with a leading zero belong to an id,

@@ -5,8 +5,9 @@ import {events, mayList} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./chart.js";
 import {offerCorrection} from "./correction.js";
-import {meaningOf} from "./directory.js";
+import {devices, meaningOf} from "./directory.js";
 import {findSeries, withValues} from "./finder.js";
+import {offerNaming} from "./name_form.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn, resolve} from "./ranges.js";
 import {nounOf} from "./readings.js";
@@ -17,6 +18,7 @@ const TYPING_MS = 150, VALUES_MS = 5000;
 
 const search = find("find-series"), results = find("series-found"), note = find("series-note");
 let sources = [], range, chart, typing, found = [];
+let searched; // the devices at the time of the last search
 let serial = 0; // of the newest search, which alone may show its results
 
 const go = (nextSources, nextRange = range) => { location.hash = hashOfChart(nextSources, nextRange); };
@@ -47,13 +49,15 @@ function paintChecks() {
 
 function resultRow(source) {
   const box = Object.assign(make("input"), {type: "checkbox"}), meaning = meaningOf(source.topic, source.field);
+  const {name, area, model} = meaning?.device ?? {name: visible(source.topic)}, place = [name === meaning?.name ? model : name, area].filter(Boolean).join(" · ");
   box.addEventListener("change", () => toggle(source));
-  return make("li", "", make("label", "", box, make("span", "", make("b", "", meaning?.name ?? visible(source.field || nounOf(source.topic, ""))), ...breakable(meaning?.device.name ?? visible(source.topic))),
+  return make("li", "", make("label", "", box, make("span", "", make("b", "", meaning?.name ?? visible(source.field || nounOf(source.topic, ""))), ...breakable(place)),
     make("span", "note", source.remark ?? "")));
 }
 
 async function runSearch() {
   const own = ++serial;
+  searched = devices;
   clearTimeout(typing);
   const answer = await findSeries(search.value).catch(problem => ({sources: [], problem: problem.message}));
   if (own !== serial) return;
@@ -100,15 +104,25 @@ find("chart-pin").addEventListener("click", () => pinChart(sources, range));
 
 // ---- the view ----
 
+function paintNames() {
+  find("chart-name").textContent = (sources.length === 1 && meaningOf(sources[0].topic, sources[0].field) ? nameOf(sources[0]) : titleOf(sources)) || "Charts";
+  find("chart-sources").querySelector("ul").replaceChildren(...sources.map(sourceRow));
+}
+
+// A list with the focus stays as it is, since any new device causes this event.
+events.addEventListener("announced", () => {
+  if (chart && !find("chart-sources").contains(document.activeElement)) paintNames();
+  if (!find("charts").hidden && !results.contains(document.activeElement)) runSearch();
+});
+
 export function show(_, query) {
-  if (!range && mayList()) runSearch();
+  if (searched !== devices && mayList()) runSearch();
   hide();
   [sources, range] = [sourcesIn(query), rangeIn(query)];
   picker.show(range);
-  find("chart-name").textContent = (sources.length === 1 && meaningOf(sources[0].topic, sources[0].field) ? nameOf(sources[0]) : titleOf(sources)) || "Charts";
+  paintNames();
   find("chart-help").hidden = sources.length > 0;
   find("chart-actions").hidden = find("chart-sources").hidden = sources.length === 0;
-  find("chart-sources").querySelector("ul").replaceChildren(...sources.map(sourceRow));
   paintChecks();
   if (sources.length > 0 && !mayList()) find("chart-name").textContent = "Sign in to see this chart";
   if (sources.length > 0 && mayList()) openChart();
@@ -119,6 +133,7 @@ function openChart() {
   chart = new Chart(sources, range, {onZoom: chooseRange});
   find("chart-plot").append(chart.element);
   offerAlarm(find("chart-alarm"), sources);
+  offerNaming(find("chart-naming"), sources);
   offerCorrection(find("chart-correct"), chart);
 }
 events.addEventListener("removed", () => chart && openChart());

@@ -1,31 +1,31 @@
-// The devices that have announced themselves (discovery.js). All views look up the names and units of values here.
+// The devices of the house. All views look up the names and units of values here.
 //
-// The newest message of each announcement's topic counts, whether it is retained or not, and an empty one removes the
-// announcement. The directory lists these topics again and again, and reads only those that have changed.
+// The first of these sources counts: the owner's names (names.js), Home Assistant's discovery (discovery.js), the
+// conventions of a maker (makers.js), and a guess (guesses.js). So every topic with values belongs to a device.
 
-import {askJson, events, mayList} from "./broker.js";
+import {events} from "./broker.js";
 import * as catalog from "./catalog.js";
-import {isAnnouncement, PREFIX, readAnnouncement} from "./discovery.js";
-import {readLatest, readValues} from "./messages.js";
-import {bytes, count, pause, repeat} from "./words.js";
+import {isValidTopic, lineOf, makePart, VALUES_MAX} from "./description.js";
+import {isAnnouncement, PREFIX} from "./discovery.js";
+import {guessValue, pathInWords} from "./guesses.js";
+import {COPIES, describeTopics, makersIdOf} from "./makers.js";
+import {NAMES} from "./names.js";
+import {entries, matches, revision, samples, survey} from "./survey.js";
+import {hashOf, pause, repeat} from "./words.js";
 
 /**
- * @typedef {import("./discovery.js").Announcement} Announcement
- * @typedef {import("./discovery.js").Value & {device: Device}} Value its `topic` is a filter only if no topic matches
- * @typedef {Omit<Announcement, "values"> & {values: Value[]}} Device
- * @typedef {{lsn: number, checksum: number, announcement?: Announcement, problem?: string}} Entry
- * @typedef {{topic: string, messages: number, newest_lsn: number}} Listed
+ * A value's `topic` is a filter only if no topic matches. `original` is the description without the owner's names.
+ * @typedef {import("./description.js").Part} Part
+ * @typedef {import("./description.js").Value} Described
+ * @typedef {Described & {device: Device, original: Described}} Value
+ * @typedef {Omit<Part, "values"> & {id: string, values: Value[], original: {name: string, area: string}}} Device
  */
 
-const ANNOUNCEMENTS_MAX = 20000;
-const BYTES_MAX = 256000;
-const DEVICE_VALUES_MAX = 500;
-const MATCH_STEPS_MAX = 2000; // for one filter
-const PART = 500;
-const READERS = 4; // a browser opens six connections to a host
 const LOOK_MS = 5000;
 const LOOK_MS_EACH = 3;
 const FIRST_WAIT_MS = 5000;
+const FIRST_WAIT_MS_CROWDED = 500;
+const CROWD = 20000; // topics
 
 /** @type {Device[]} sorted by name */
 export let devices = [];
@@ -34,14 +34,15 @@ export let rejected = [];
 /** Says why the directory may be incomplete, or is "". */
 export let shortfall = "Loading devices…";
 
-/** @type {Map<string, Entry>} */
-const entries = new Map();
 /** @type {Map<string, Map<string, Value>>} by topic and field */
 let meanings = new Map();
-/** @type {Map<string, string>} the topic for each announced filter */
-let matches = new Map();
-/** The entries have changed since the devices were built. */
-let isOutdated = false;
+/** @type {Map<string, Device | undefined>} by availability topic; several devices share those without one */
+let willOwners = new Map();
+/** @type {Set<string>} the topics that the user has opened */
+const wanted = new Set();
+let builtRevision = 0;
+let omission = "";
+let looking = Promise.resolve();
 
 /**
  * @param {string} topic
@@ -52,6 +53,15 @@ export const meaningOf = (topic, field) => meanings.get(topic)?.get(field);
 /** @param {string} topic */
 export const valuesAt = topic => [...(meanings.get(topic)?.values() ?? [])];
 
+/** @param {string} topic of a value, or of one device's availability */
+export const deviceAt = topic => meanings.get(topic)?.values().next().value?.device ?? willOwners.get(topic);
+
+/** @param {Device} device */
+export function hashOfDevice(device) {
+  const topic = device.values.find(value => deviceAt(value.topic) === device)?.topic;
+  return topic ? hashOf("device", topic) : hashOf("device", "", [["id", device.id]]);
+}
+
 /**
  * Returns a name such as "Freezer › Temperature".
  * @param {Value} value
@@ -59,175 +69,185 @@ export const valuesAt = topic => [...(meanings.get(topic)?.values() ?? [])];
 export const labelOf = ({device, name}) => (name === device.name ? name : `${device.name} › ${name}`);
 
 /**
- * Returns the topic that was used last of those that match. Gateways announce filters, since any of them may hear a sensor.
- * @param {string} filter
- * @returns {string}
+ * @param {string} topic
+ * @returns {import("./names.js").Names | undefined}
  */
-function matchOf(filter) {
-  const levels = filter.split("/");
-  let best = {path: filter, lsn: -1};
-  let steps = 0;
-  /** @type {(node: any, depth: number) => void} walks the catalog */
-  const visit = (node, depth) => {
-    const level = levels[depth];
-    if ((level === undefined || level === "#") && node.isTopic && node.lsn > best.lsn) best = node;
-    const isWild = level === "+" || level === "#";
-    for (const child of isWild ? node.children.values() : [node.children.get(level)]) {
-      if (!child || ++steps > MATCH_STEPS_MAX) return;
-      const isOwn = child.path.startsWith("$") || `${child.path}/` === PREFIX;
-      if (!(isWild && isOwn)) visit(child, level === "#" ? depth : depth + 1);
-    }
-  };
-  visit(catalog.root, 0);
-  return best.path;
-}
+export const namesAt = topic => entries.get(NAMES + topic)?.content;
 
 /**
  * Of several values in one field, a chart shows the one that says most: a number, then a state, and a raw field last.
- * @param {import("./discovery.js").Value} value
+ * @param {Described} value
  */
 const vaguenessOf = value => (value.isRaw ? 2 : value.translate || value.states.size > 0 ? 1 : 0);
 
-/** @returns {Device[]} */
-function groupByDevice() {
+/** @param {Described} value */
+const topicOf = ({topic}) => matches.get(topic) ?? topic;
+
+/** Returns what all sources say, in the order of their precedence. */
+function collectParts() {
+  const topics = [...entries.keys()].sort();
+  const announcedBy = (/** @type {boolean} */ isDiscovery) =>
+    topics.filter(topic => topic.startsWith(PREFIX) === isDiscovery).flatMap(topic => entries.get(topic)?.parts ?? []);
+  const [parts, others] = [announcedBy(true), announcedBy(false)];
+  const byId = new Map(others.flatMap(part => part.ids.map(id => [id, part])));
+  /** @type {import("./makers.js").House} */
+  const house = {contentOf: topic => entries.get(topic)?.content, partWith: id => byId.get(id)};
+  /** @type {Map<string, Part>} */
+  const byTopic = new Map();
+  for (const part of parts) for (const value of part.values) byTopic.set(topicOf(value), part);
+  // A device may use Home Assistant's discovery for only some of its topics.
+  const discovered = new Map([...byTopic].map(([topic, part]) => [makersIdOf(topic, house), part.ids[0]]));
+  const sorted = new Map(
+    [...samples].sort(([a], [b]) => Number(COPIES.test(a)) - Number(COPIES.test(b)) || (a < b ? -1 : 1)),
+  );
+  for (const part of [...others, ...describeTopics(sorted, house, topic => Boolean(namesAt(topic)?.name))]) {
+    if (byTopic.has(part.values[0]?.topic)) continue;
+    parts.push({...part, ids: part.ids.flatMap(id => [discovered.get(id) ?? [], `topic ${id}`].flat())});
+    for (const value of part.values) byTopic.set(value.topic, parts[parts.length - 1]);
+  }
+  // The owner may also name a text, a field that no announcement has, or an imported series.
+  for (const topic of topics.filter(one => one.startsWith(NAMES)).map(one => one.slice(NAMES.length))) {
+    const {ids = [`topic ${topic}`], availability, isLoose} = byTopic.get(topic) ?? {};
+    const values = [...(namesAt(topic)?.fields.keys() ?? [])].map(field => guessValue(topic, field));
+    if (values.length > 0 && isValidTopic(topic) && !isAnnouncement(topic))
+      parts.push({...makePart(ids[0], {name: lineOf(topic), values, availability, isLoose}), isFallback: true});
+  }
+  return parts;
+}
+
+/** @param {Part[]} parts */
+function groupByDevice(parts) {
   /** @type {Map<string, Device>} */
   const byId = new Map();
-  for (const topic of [...entries.keys()].sort()) {
-    const {announcement} = entries.get(topic) ?? {};
-    if (!announcement) continue;
-    const device = announcement.ids.map(id => byId.get(id)).find(Boolean) ?? {...announcement, values: []};
-    for (const id of announcement.ids) if (!byId.has(id)) byId.set(id, device);
-    for (const key of /** @type {const} */ (["name", "model", "area"])) device[key] ||= announcement[key];
-    if (device.availability.length < announcement.availability.length)
-      Object.assign(device, {availability: announcement.availability, needsAll: announcement.needsAll});
-    for (const value of announcement.values.slice(0, DEVICE_VALUES_MAX - device.values.length))
-      device.values.push({device, ...value, topic: matches.get(value.topic) ?? value.topic});
+  const places = new Set();
+  for (const part of parts) {
+    const device = part.ids.map(id => byId.get(id)).find(Boolean) ?? {
+      ...part,
+      id: part.ids[0],
+      values: [],
+      original: part,
+    };
+    for (const id of part.ids) if (!byId.has(id)) byId.set(id, device);
+    for (const key of /** @type {const} */ (["name", "model", "area"])) device[key] ||= part[key];
+    for (const value of part.values) {
+      const place = `${topicOf(value)}#${value.field}`;
+      if (part.isFallback && places.has(place)) continue;
+      places.add(place);
+      if (device.values.length < VALUES_MAX)
+        device.values.push({device, original: value, ...value, topic: topicOf(value)});
+      else omission = `Only ${VALUES_MAX} values of “${device.name}” are examined.`;
+    }
   }
   return [...new Set(byId.values())];
 }
 
-function rebuild() {
-  isOutdated = false;
-  meanings = new Map();
-  const found = groupByDevice();
-  for (const device of found) {
-    device.name ||= device.ids[0];
-    // A thermostat announces its temperature twice. But a speed and the state that follows from it are two values.
-    const seen = new Set();
-    device.values = device.values
-      .sort((a, b) => vaguenessOf(a) - vaguenessOf(b) || Number(a.isMinor) - Number(b.isMinor))
-      .filter(value => {
-        const place = `${value.topic}#${value.field}`;
-        const key = value.isRaw ? place : `${place}#${vaguenessOf(value)}#${value.unit}`;
-        return !seen.has(key) && seen.add(key).add(place);
-      });
-    for (const value of device.values) {
-      const fields = meanings.get(value.topic) ?? new Map();
-      meanings.set(value.topic, fields.has(value.field) ? fields : fields.set(value.field, value));
-    }
+/** @param {Device} device */
+function settleValues(device) {
+  // A thermostat announces its temperature twice. But a speed and the state that follows from it are two values.
+  const seen = new Set();
+  device.values = device.values
+    .sort((a, b) => vaguenessOf(a) - vaguenessOf(b) || Number(a.isMinor) - Number(b.isMinor))
+    .filter(value => {
+      const place = `${value.topic}#${value.field}`;
+      const key = value.isRaw ? place : `${place}#${vaguenessOf(value)}#${value.unit}`;
+      return !seen.has(key) && seen.add(key).add(place);
+    });
+  const byName = new Map();
+  for (const value of device.values) {
+    const twin = byName.get(value.name) ?? byName.set(value.name, value).get(value.name);
+    if (twin.topic !== value.topic && COPIES.test(value.topic)) value.isMinor = true;
+    else if (twin.topic !== value.topic && samples.has(value.topic))
+      for (const one of [twin, value])
+        one.name = `${one.original.name} (${pathInWords(one.topic.split("/").at(-2) ?? "")})`;
+    const fields = meanings.get(value.topic) ?? new Map();
+    meanings.set(value.topic, fields.has(value.field) ? fields : fields.set(value.field, value));
   }
-  devices = found
+}
+
+/**
+ * Applies the owner's names. Loose values with the same name and room become one device.
+ * @param {Device[]} found
+ */
+function applyNames(found) {
+  /** @type {Map<string, Device>} */
+  const byName = new Map();
+  return found.filter(device => {
+    let [name, room] = ["", ""];
+    for (const value of device.values) {
+      const names = namesAt(value.topic);
+      const own = names?.fields.get(value.field);
+      name ||= own?.device || names?.name || "";
+      room ||= own?.room || names?.room || "";
+      if (!own || meaningOf(value.topic, value.field) !== value) continue;
+      if (own.name) Object.assign(value, {name: own.name, isMinor: false});
+      if (own.counter)
+        Object.assign(value, {isMeter: own.counter !== "none", counter: own.counter.replace("none", "")});
+      value.unit = own.unit || value.unit;
+      if (/^battery/i.test(own.name) && value.unit === "%") value.quantity = "battery";
+    }
+    device.original = {name: device.name || device.id, area: device.area};
+    Object.assign(device, {name: name || device.original.name, area: room || device.area});
+    device.isGuessed &&= !name && !room;
+    const key = `${name}\n${room}`;
+    const first = name && device.isLoose ? (byName.get(key) ?? byName.set(key, device).get(key)) : device;
+    if (!first || first === device) return true;
+    for (const value of [...first.values, ...device.values]) value.name ||= value.device.original.name;
+    first.values.push(...device.values.map(value => Object.assign(value, {device: first})));
+    return false;
+  });
+}
+
+function rebuild() {
+  builtRevision = revision;
+  meanings = new Map();
+  willOwners = new Map();
+  omission = "";
+  const found = groupByDevice(collectParts());
+  found.forEach(settleValues);
+  devices = applyNames(found)
     .map(device => ({device, key: catalog.sortKey(device.name)}))
     .sort((a, b) => (a.key < b.key ? -1 : 1))
     .map(({device}) => device);
+  for (const device of devices) {
+    const wills = new Map();
+    for (const value of device.values) value.name ||= device.name;
+    for (const {availability} of [device, ...device.values])
+      for (const one of availability) wills.set(`${one.topic}#${one.field}`, one);
+    device.availability = [...wills.values()];
+    for (const {topic} of device.availability)
+      willOwners.set(topic, !willOwners.has(topic) || willOwners.get(topic) === device ? device : undefined);
+  }
   rejected = [...entries].flatMap(([topic, {problem}]) => (problem ? [{topic, problem}] : []));
 }
 
-/** @param {string} text */
-function checksumOf(text) {
-  let sum = text.length;
-  for (let i = 0; i < text.length; i++) sum = (Math.imul(sum, 1000003) + text.charCodeAt(i)) | 0;
-  return sum;
+/** @param {boolean} isUrgent a recent list of topics is not good enough */
+function look(isUrgent) {
+  return (looking = looking.then(async () => {
+    const before = {devices, shortfall};
+    if (isUrgent) await catalog.load().then(catalog.expire, catalog.expire); // a running load may be too old
+    const lack = await survey(wanted).catch(problem => `The devices could not be read. ${problem.message}`);
+    if (revision !== builtRevision) rebuild();
+    shortfall = lack || omission;
+    if (devices !== before.devices || shortfall !== before.shortfall) events.dispatchEvent(new Event("announced"));
+  }));
 }
 
 /**
- * @param {Listed} listed
- * @param {{body?: string, wholeBytes?: number}} message the topic's newest, whose body may be cut
+ * Brings the directory up to date at once.
+ * @param {string} [topic] is examined even if there are too many topics
  */
-async function readEntry({topic, newest_lsn: lsn}, message = {body: ""}) {
-  const isCut = message.wholeBytes !== undefined && message.wholeBytes <= BYTES_MAX;
-  /** @type {{topic?: string, body?: string, wholeBytes?: number}} */
-  const {body = "binary", wholeBytes = body.length} = isCut ? await readLatest(topic, BYTES_MAX) : message;
-  /** @type {Entry} */
-  const entry = {lsn, checksum: wholeBytes > BYTES_MAX ? wholeBytes : checksumOf(body)};
-  try {
-    if (wholeBytes > BYTES_MAX) throw new Error(`It is larger than ${bytes(BYTES_MAX)}.`);
-    if (body !== "") entry.announcement = readAnnouncement(topic, body);
-  } catch (problem) {
-    entry.problem = /** @type {Error} */ (problem).message;
-  }
-  isOutdated ||= entry.checksum !== entries.get(topic)?.checksum; // some devices repeat their announcements every minute
-  entries.set(topic, entry);
-}
-
-/** @param {Listed[]} queue the topics to read, which all readers share */
-async function readQueue(queue) {
-  while (queue.length > 0) {
-    const part = queue.splice(0, PART);
-    const found = await readValues(part.map(one => one.topic));
-    for (const listed of part) await readEntry(listed, found.get(listed.topic));
-  }
-}
-
-/**
- * The retained messages come in a tenth of the requests, so the first reading of a large house begins with them. A topic
- * with several messages may have a newer one than that, and is left for the next reading to check.
- * @param {Map<string, Listed>} unread loses the topics that have been read
- */
-async function readRetained(unread) {
-  const path = `retained/${PREFIX}%23?early=1`;
-  for (let next = askJson(path, {wait: 15}); ;) {
-    const page = await next;
-    if (page.next) next = askJson(`${path}&from=${encodeURIComponent(page.next)}`, {wait: 15});
-    for (const message of page.messages) {
-      const listed = unread.get(message.topic);
-      if (listed) await readEntry(listed.messages === 1 ? listed : {...listed, newest_lsn: -1}, message);
-      unread.delete(message.topic);
-    }
-    if (!page.next) return;
-  }
-}
-
-/** Returns whether a filter now stands for another topic. */
-async function matchFilters() {
-  const values = [...entries.values()].flatMap(entry => entry.announcement?.values ?? []);
-  const filters = [...new Set(values.map(value => value.topic).filter(catalog.isFilter))];
-  if (filters.length > 0) await catalog.load();
-  const before = matches;
-  matches = new Map(filters.map(filter => [filter, matchOf(filter)]));
-  return filters.some(filter => matches.get(filter) !== before.get(filter));
-}
-
-/** Returns the shortfall. */
-async function refresh() {
-  const query = `early=1&limit=${ANNOUNCEMENTS_MAX}&prefix=${encodeURIComponent(PREFIX)}`;
-  /** @type {{topics: Listed[]}} */
-  const {topics} = mayList() ? await askJson(`topics?${query}`, {wait: 15}) : {topics: []};
-  const listed = new Map(topics.filter(one => isAnnouncement(one.topic)).map(one => [one.topic, one]));
-  const unread = new Map([...listed].filter(([topic, one]) => entries.get(topic)?.lsn !== one.newest_lsn));
-  if (entries.size === 0 && unread.size > PART) await readRetained(unread).catch(() => {}); // the queue has the rest
-  const queue = [...unread.values()];
-  for (const topic of entries.keys()) if (!listed.has(topic)) isOutdated = entries.delete(topic);
-  const results = await Promise.allSettled(Array.from({length: READERS}, () => readQueue(queue)));
-  if ((await matchFilters()) || isOutdated) rebuild();
-  const failure = results.find(result => result.status === "rejected");
-  if (failure) return `Some announcements could not be read. ${failure.reason.message}`;
-  return topics.length < ANNOUNCEMENTS_MAX ? "" : `Only ${count(ANNOUNCEMENTS_MAX)} topics below ${PREFIX} are read.`;
-}
-
-async function look() {
-  const before = {devices, shortfall};
-  shortfall = await refresh().catch(problem => `The announcements could not be read. ${problem.message}`);
-  if (devices !== before.devices || shortfall !== before.shortfall) events.dispatchEvent(new Event("announced"));
+export function refresh(topic) {
+  if (topic) wanted.add(topic);
+  return look(true);
 }
 
 /**
  * Keeps the directory current, and sends the event "announced" after each change. It resolves after the first reading,
- * so that no view begins with guessed units, but it does not let a slow broker hold up the web UI for long.
+ * so that no view begins with guessed units, but it does not let a slow or crowded broker hold up the web UI for long.
  */
 export function watch() {
-  const first = look();
-  const rest = () => pause(LOOK_MS + LOOK_MS_EACH * entries.size);
-  first.then(() => pause(LOOK_MS)).then(() => repeat(() => look().then(rest), 0));
-  return Promise.race([first, pause(FIRST_WAIT_MS)]);
+  const first = look(false);
+  const rest = () => pause(LOOK_MS + LOOK_MS_EACH * (entries.size + samples.size));
+  first.then(() => pause(LOOK_MS)).then(() => repeat(() => look(false).then(rest), 0));
+  return Promise.race([first, pause(FIRST_WAIT_MS_CROWDED).then(() => catalog.total > CROWD || pause(FIRST_WAIT_MS))]);
 }

@@ -1,63 +1,55 @@
 // Finds the series that fit some words, such as "kitchen temp", for the view Charts.
-// It knows the fields of the newest messages, and the series of the statistics, which include those of imports and of silent devices.
+// It knows the fields of the newest messages, and the series of the statistics, which include written points, imports and silent devices.
 
-import {askJson, rights} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {devices, meaningOf} from "./directory.js";
 import {isAnnouncement} from "./discovery.js";
 import {numberOf} from "./fields.js";
 import {readValues} from "./messages.js";
+import {listSeries, POINTS, readingsOf, readNewest, unescaped} from "./newest.js";
 import {fieldInWords, fieldsOf, isMeter, quantityOf, rankOf} from "./readings.js";
 import {statesAtZeroAndOne} from "./values.js";
 
-const TOPICS_READ = 100, LISTED_MAX = 100000, LIST_MS = 60000, FOUND_MAX = 40, SAMPLES = 2, GROUP_MIN = 3, GROUP_MAX = 100;
-let listed, listedAt = -Infinity; // a promise of the series in the statistics
+const TOPICS_READ = 100, RANKED_MAX = 3000, FOUND_MAX = 40, SAMPLES = 2, GROUP_MIN = 3, GROUP_MAX = 100;
 
 const keyOf = ({topic, field}) => `${topic}#${field}`;
 const wordsOf = text => text.toLowerCase().match(/\p{L}+|\p{N}+/gu) ?? [];
-
-async function readList() {
-  const series = [];
-  for (let from = ""; rights.statistics && from !== undefined && series.length < LISTED_MAX;) {
-    const page = await askJson(`series?filter=%23${from && `&from=${encodeURIComponent(from)}`}`, {wait: 30}).catch(() => ({series: []}));
-    series.push(...page.series.map(({topic, field}) => ({topic, field})));
-    from = page.next;
-  }
-  return series;
-}
 
 /** Returns 0 if a text lacks one of the words. Whole words score higher than parts, so "room 3" finds that room before room 30. */
 function score(text, words) {
   const lower = text.toLowerCase();
   if (!words.every(word => lower.includes(word))) return 0;
-  const own = wordsOf(lower);
+  const own = words.length > 0 ? wordsOf(lower) : [];
   return 1 + words.filter(word => own.includes(word)).length;
 }
 
 /** Reads the fields of the topics that have most of the words in their names. The other words may be in the names of the fields. */
 async function readFields(words) {
   await catalog.load();
-  const hits = topic => words.reduce((sum, word) => sum + score(topic, [word]), 0);
-  const best = [...catalog.topics.keys()].filter(topic => !isAnnouncement(topic) && (!topic.startsWith("$") || hits(topic) > 0)).map(topic => [hits(topic), topic]).sort((a, b) => b[0] - a[0]);
+  const hits = topic => words.reduce((sum, word) => sum + Number(topic.toLowerCase().includes(word)), 0);
+  const best = [...catalog.topics.keys()].filter(topic => !isAnnouncement(topic) && (!topic.startsWith("$") || hits(topic) > 0)).map(topic => [hits(topic) + score(topic, words), topic]).sort((a, b) => b[0] - a[0]);
   const messages = await readValues(best.slice(0, TOPICS_READ).map(([, topic]) => topic));
   return [...messages.values()].flatMap(({topic, body}) => fieldsOf(body).filter(({text}) => numberOf(text) !== undefined).map(({field}) => ({topic, field})));
 }
 
-const announcedSeries = () => devices.flatMap(device => device.values)
+const describedSeries = () => devices.flatMap(device => device.values)
   .filter(value => catalog.topics.has(value.topic) && (value.unit || value.isMeter !== undefined || statesAtZeroAndOne(value))).map(({topic, field}) => ({topic, field}));
+
+// Home Assistant writes the texts that describe a value as further fields of its points.
+const isReading = ({topic, field}) => topic.startsWith(POINTS) ? !(/_str$|^friendly_name$/.test(field) && topic.includes("/entity_id=")) : !isAnnouncement(topic);
 
 /** Returns all words by which a series can be found. */
 function textOf({topic, field}) {
   const meaning = meaningOf(topic, field), announced = meaning ? `${meaning.device.name} ${meaning.device.area} ${meaning.name} ${meaning.quantity}` : "";
-  return `${topic} ${field} ${announced} ${isMeter(topic, field) ? "energy meter" : ""}`;
+  return `${topic.startsWith(POINTS) ? unescaped(topic) : topic} ${field} ${announced} ${isMeter(topic, field) ? "energy meter" : ""}`;
 }
 
 /** Gives each series its current value as `remark`. */
 export async function withValues(sources) {
-  const messages = await readValues(sources.map(one => one.topic));
+  const messages = await readNewest(sources.map(one => one.topic));
   return sources.map(({topic, field}) => {
-    const text = fieldsOf(messages.get(topic)?.body).find(one => one.field === field)?.text;
-    return {topic, field, remark: text && fieldInWords(topic, field, text)};
+    const {text, time} = (messages.has(topic) && readingsOf(messages.get(topic)).findLast(one => one.field === field)) || {};
+    return {topic, field, remark: text && fieldInWords(topic, field, text, time)};
   });
 }
 
@@ -79,18 +71,21 @@ function samplesOf(found) {
 
 /** Returns up to FOUND_MAX sources with a `remark`, the best first, and how many there are. */
 export async function findSeries(text) {
-  if (performance.now() - listedAt > LIST_MS) [listed, listedAt] = [readList(), performance.now()];
-  const words = wordsOf(text), known = await Promise.all([listed, readFields(words)]);
-  const all = [...new Map([...known.flat(), ...announcedSeries()].map(one => [keyOf(one), one])).values()].filter(one => !isAnnouncement(one.topic));
-  const scored = all.map(one => ({one, score: score(textOf(one), words)})).filter(entry => entry.score > 0);
+  const words = wordsOf(text), [fields, ...lists] = await Promise.all([readFields(words), listSeries("#"), listSeries(`${POINTS}#`)]);
+  const listed = lists.flatMap(list => [...list.topics].flatMap(([topic, one]) => one.fields.map(field => ({topic, field}))));
+  const all = [...new Map([...describedSeries(), ...fields, ...listed].map(one => [keyOf(one), one])).values()].filter(isReading);
+  const matching = all.map(one => ({one, score: score(textOf(one), words)})).filter(entry => entry.score > 0);
+  const scored = matching.sort((a, b) => b.score - a.score).slice(0, RANKED_MAX);
   const wantsMeter = words.some(word => word.length > 2 && ["energy", "meter"].some(name => name.startsWith(word)));
   for (const entry of scored) {
     const {topic, field} = entry.one;
     const isState = quantityOf(topic, field).name === "state"; // a chart is more often about a measurement
+    entry.isMinor = meaningOf(topic, field)?.isMinor ?? true; // an answer to a command, say, is only a copy of a reading
     Object.assign(entry, {rank: wantsMeter && isMeter(topic, field) ? -1 : isState ? rankOf(topic, "co2") : rankOf(topic, field), key: catalog.sortKey(keyOf(entry.one))});
   }
-  const found = scored.sort((a, b) => b.score - a.score || a.rank - b.rank || (a.key < b.key ? -1 : 1)).map(entry => entry.one);
-  const group = words.length > 0 && found.length > 0 && groupOf(found[0], all, new Set(found));
+  const found = scored.sort((a, b) => b.score - a.score || a.isMinor - b.isMinor || a.rank - b.rank || (a.key < b.key ? -1 : 1)).map(entry => entry.one);
+  const group = words.length > 0 && found.length >= GROUP_MIN && groupOf(found[0], all, new Set(found));
   const sources = await withValues(words.length === 0 ? samplesOf(found) : found.slice(0, FOUND_MAX));
-  return {sources: sources.toSpliced(1, 0, ...group ? [group] : []), total: found.length, hasMore: found.length > FOUND_MAX};
+  return {sources: sources.toSpliced(1, 0, ...group ? [group] : []), total: matching.length, hasMore: found.length > FOUND_MAX,
+    problem: lists.find(list => list.shortfall)?.shortfall};
 }

@@ -7,6 +7,7 @@ import * as charts from "./charts.js";
 import * as clients from "./clients.js";
 import * as cluster from "./cluster.js";
 import * as devices from "./device_list.js";
+import * as device from "./device_page.js";
 import * as directory from "./directory.js";
 import * as groups from "./groups.js";
 import * as history from "./history.js";
@@ -17,7 +18,7 @@ import * as topics from "./topics.js";
 import * as users from "./users.js";
 import {find} from "./words.js";
 
-const views = {overview, boards, devices, alarms, charts, topics, topic, history, clients, groups, users, system};
+const views = {overview, boards, devices, device, alarms, charts, topics, topic, history, clients, groups, users, system};
 let shown;
 
 /** In a topic, a plus sign is the wildcard if it is a whole level, and otherwise a space. */
@@ -37,10 +38,10 @@ function parseHash() {
 
 function show() {
   const [next, subject, query] = parseHash(), before = shown;
-  const tab = next === "topic" ? "topics" : next; // a topic appears beside the tree
+  const tab = next === "topic" ? "topics" : next === "device" ? "devices" : next;
   if (before && next !== before) views[before].hide?.();
   shown = document.body.dataset.view = next;
-  for (const view of Object.keys(views)) find(view).hidden = view !== next && view !== tab;
+  for (const view of Object.keys(views)) find(view).hidden = view !== next && !(next === "topic" && view === tab); // a topic appears beside the tree
   for (const link of document.querySelectorAll("header nav a"))
     link.hash === `#${tab}` ? link.setAttribute("aria-current", "page") : link.removeAttribute("aria-current");
   document.querySelector("header nav [aria-current]").scrollIntoView({block: "nearest", inline: "center"}); // a phone shows only some tabs

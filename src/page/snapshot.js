@@ -2,15 +2,12 @@
 // field that the topic's newest message lacks.
 
 import {isFilter} from "./catalog.js";
-import {readValues} from "./messages.js";
-import {fieldsOf} from "./readings.js";
+import {readingsOf, readNewest} from "./newest.js";
 
 /**
  * @typedef {{topic: string, field: string}} Source
- * @typedef {{id: string, topic: string, time: string, body?: string, wholeBytes?: number, hasRetained: boolean}} Message
+ * @typedef {import("./newest.js").Message} Message
  */
-
-const REQUESTS_AT_ONCE = 5; // a browser opens six connections to a host
 
 export class Snapshot {
   /** @type {Map<string, Message>} the newest message of each topic */
@@ -28,20 +25,17 @@ export class Snapshot {
     const wanted = new Map();
     for (const {topic, field} of sources) wanted.set(topic, (wanted.get(topic) ?? new Set()).add(field));
     const topics = [...wanted.keys()].filter(topic => !isFilter(topic));
-    this.messages = await readValues(topics, signal, REQUESTS_AT_ONCE);
+    this.messages = await readNewest(topics, signal);
     const before = this.#readings;
     this.#readings = new Map();
-    for (const {topic, body, time} of this.messages.values()) {
+    for (const [topic, message] of this.messages) {
       const fields = wanted.get(topic);
       const readings = new Map([...(before.get(topic) ?? [])].filter(([field]) => fields?.has(field)));
-      for (const {field, text} of fieldsOf(body)) if (fields?.has(field)) readings.set(field, {text, time});
+      for (const {field, text, time} of readingsOf(message)) if (fields?.has(field)) readings.set(field, {text, time});
       this.#readings.set(topic, readings);
     }
   }
 
   /** @param {Source} source */
   readingOf = ({topic, field}) => this.#readings.get(topic)?.get(field);
-
-  /** @type {(topic: string, field: string) => string | undefined} */
-  textAt = (topic, field) => this.readingOf({topic, field})?.text;
 }

@@ -7,7 +7,7 @@ import {watchSilence} from "./devices.js";
 import {meaningOf} from "./directory.js";
 import {nameOfRange} from "./ranges.js";
 import {headlineOf, inWords} from "./readings.js";
-import {describe, isExpired, isOffline} from "./values.js";
+import {describe, isExpired, offlineSince} from "./values.js";
 import {age, hashOf, link, make, setText, visible} from "./words.js";
 
 /**
@@ -57,7 +57,7 @@ class Tile {
       const meaning = meaningOf(source.topic, source.field);
       if (!message) return "";
       const {time} = snapshot.readingOf(source) ?? message;
-      if (meaning && isOffline(meaning.device, snapshot.textAt)) return `offline · ${age(time)} ago`;
+      if (meaning && offlineSince(meaning, snapshot)) return `offline · ${age(time)} ago`;
       return isExpired(meaning, time) ? `silent for ${age(time)}` : this.silences[i](message).split(";")[0];
     });
     const alarm = alarms.find(one => this.sources.some(source => watches(one, source)));

@@ -10,10 +10,11 @@ import {filterOf, isFilter} from "./catalog.js";
 import {Chart, hashOfChart, SOURCES_MAX, titleOf} from "./chart.js";
 import {offerCorrection} from "./correction.js";
 import {watchSilence} from "./devices.js";
-import {meaningOf, valuesAt} from "./directory.js";
+import {deviceAt, hashOfDevice, meaningOf, valuesAt} from "./directory.js";
 import {isAnnouncement} from "./discovery.js";
 import {numberOf} from "./fields.js";
 import {readAfter, readLatest, readRange, readValues} from "./messages.js";
+import {offerNaming} from "./name_form.js";
 import {pinChart, pinValue} from "./pin.js";
 import {asChanges, isSameRange, RangePicker, rangeIn, resolve} from "./ranges.js";
 import {fieldInWords, fieldsOf, rankOf} from "./readings.js";
@@ -86,13 +87,15 @@ const silenceOf = watchSilence();
 function paintFacts() {
   const silence = current ? silenceOf(current) : "";
   find("topic-facts").classList.toggle("silent", silence !== "");
-  const facts = current ? [valuesAt(topic)[0]?.device.name, silence || `${age(current.time)} ago`, bytes(sizeOf(current)), isRetained && "has a retained message"] : [];
+  const facts = current ? [valuesAt(topic)[0]?.device.name !== topic && valuesAt(topic)[0]?.device.name, silence || `${age(current.time)} ago`, bytes(sizeOf(current)), isRetained && "has a retained message"] : [];
   find("topic-facts").textContent = facts.filter(Boolean).join(" · ");
+  const device = deviceAt(topic);
+  Object.assign(find("topic-device"), {hidden: !device, href: device ? hashOfDevice(device) : "#devices"});
 }
 
 function buttonsOf(field, isNumber, text) {
   if (isAnnouncement(topic)) return [];
-  const announced = meaningOf(topic, field) ? [make("span", "note meaning roomy", fieldInWords(topic, field, text))] : [];
+  const meaning = meaningOf(topic, field), announced = meaning?.unit || meaning?.states.size || meaning?.scale || meaning?.translate ? [make("span", "note meaning roomy", fieldInWords(topic, field, text))] : [];
   const name = field || "value", pin = button("Pin", () => pinValue(topic, field, /\d/.test(text)), `Pin ${name}`);
   const toggle = Object.assign(button("Chart", () => toggleChart(field), `Chart ${name}`), {ariaPressed: chartFields.includes(field)});
   const alarm = rights.admin ? [Object.assign(button("Alarm", () => addAlarm([{topic, field}]), `Alarm for ${name}`), {className: "quiet roomy"})] : [];
@@ -103,6 +106,7 @@ function paintValue() {
   paintChart();
   paintFacts();
   find("topic-whole").hidden = find("topic-download").hidden = !current;
+  offerNaming(find("topic-naming"), chartFields.length > 0 ? sources() : fieldsOf(current?.body).slice(0, 1).map(({field}) => ({topic, field})));
   if (isPressed) return; // replacing a button between press and release would lose the click
   const focused = value.contains(document.activeElement) ? document.activeElement.ariaLabel : undefined;
   value.replaceChildren(...current ? previewOf(current, previous, buttonsOf) : []);

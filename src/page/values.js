@@ -1,4 +1,4 @@
-// What the messages of an announced device say: its values in words, its battery, and whether it is still there.
+// What the messages of a device say: its values in words, its battery, and whether it is still there.
 
 import {numberOf} from "./fields.js";
 import {now, rounded, visible} from "./words.js";
@@ -7,6 +7,7 @@ import {now, rounded, visible} from "./words.js";
  * @typedef {import("./templates.js").Template} Template
  * @typedef {import("./directory.js").Value} Value
  * @typedef {import("./directory.js").Device} Device
+ * @typedef {import("./snapshot.js").Snapshot} Snapshot
  * @typedef {{text: string, unit: string, number?: number, isOn?: boolean, isTrouble?: boolean}} Shown
  */
 
@@ -49,12 +50,15 @@ export const digitsOf = (value, number) =>
  * Returns a value as people read it, such as "Open", or "21.5" with "°C". A word has no unit.
  * @param {Value} value
  * @param {string} text the content of its field, as JSON or as a plain body
+ * @param {string} time of the reading, if it is the newest one
  * @returns {Shown}
  */
-export function describe(value, text) {
+export function describe(value, text, time = "") {
   if (text === "null" || text === "") return {text: "–", unit: ""};
-  const content = contentOf(value, text);
-  const state = value.states.get(content.toLowerCase());
+  const content = contentOf(value, text).replace(value.unit === "%" ? /(?<=\d) ?%$/ : "", "");
+  const sent = value.states.get(content.toLowerCase());
+  const hasLapsed = sent?.isOn && now() - Date.parse(time) > value.offDelayMs;
+  const state = hasLapsed ? [...value.states.values()].find(one => !one.isOn) : sent;
   if (state) return {text: state.word, unit: "", isOn: state.isOn, isTrouble: state.isTrouble};
   if (!/^-?(0|[1-9]\d{0,14})(\.\d+)?(e[-+]?\d\d?)?$/i.test(content))
     return {text: visible(content.slice(0, TEXT_MAX)), unit: ""};
@@ -88,20 +92,50 @@ export function statesAtZeroAndOne(value) {
 }
 
 /**
- * Returns undefined if no topic says whether the device is online.
- * @param {Device} device
- * @param {(topic: string, field: string) => string | undefined} textAt gives the newest content of a field
- */
-export function isOffline({availability, needsAll}, textAt) {
-  const verdicts = availability.flatMap(one => {
-    const text = textAt(one.topic, one.field);
-    return text === undefined ? [] : [contentOf(one, text).toLowerCase() === one.offline];
-  });
-  return verdicts.length === 0 ? undefined : needsAll ? verdicts.includes(true) : !verdicts.includes(false);
-}
-
-/**
  * @param {Value | undefined} value
  * @param {string} time of its newest reading
  */
 export const isExpired = (value, time) => now() - Date.parse(time) > (value?.expireMs ?? Infinity);
+
+/**
+ * Returns the verdict of the topic that decides, or undefined if none says "online" or "offline".
+ * @param {import("./description.js").Reach} reach
+ * @param {Snapshot} snapshot
+ */
+function judgeReach({availability, availabilityMode: mode}, snapshot) {
+  const verdicts = availability
+    .flatMap(one => {
+      const {text, time = ""} = snapshot.readingOf(one) ?? {};
+      const content = text === undefined ? "" : contentOf(one, text).toLowerCase();
+      const isOnline = one.online.includes(content);
+      const lamport = Number(snapshot.messages.get(one.topic)?.lamport);
+      return time && (isOnline || one.offline.includes(content)) ? [{topic: one.topic, isOnline, time, lamport}] : [];
+    })
+    .sort((a, b) => b.lamport - a.lamport || (a.time < b.time ? 1 : -1))
+    .filter((one, i, all) => one.topic !== all[i - 1]?.topic);
+  return verdicts.findLast(one => mode === (one.isOnline ? "any" : "all")) ?? verdicts.at(0);
+}
+
+/**
+ * A device is online while any of its values is. Returns undefined if no topic tells.
+ * @param {Device} device
+ * @param {Snapshot} snapshot
+ */
+export function connectionOf(device, snapshot) {
+  let offline;
+  for (const reach of device.values.length > 0 ? device.values : [device]) {
+    const verdict = judgeReach(reach, snapshot);
+    if (verdict?.isOnline) return verdict;
+    offline ??= verdict;
+  }
+  return offline;
+}
+
+/** @param {{isOnline: boolean, time: string} | undefined} verdict */
+const timeIfOffline = verdict => (verdict && !verdict.isOnline ? verdict.time : "");
+
+/** @type {(value: Value, snapshot: Snapshot) => string} returns "" unless the value is known to be offline */
+export const offlineSince = (value, snapshot) => timeIfOffline(judgeReach(value, snapshot));
+
+/** @type {(device: Device, snapshot: Snapshot) => string} */
+export const deviceOfflineSince = (device, snapshot) => timeIfOffline(connectionOf(device, snapshot));

@@ -76,7 +76,8 @@ static const struct command_line usage = {
                 "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n"
                 "  hearsay history --topic 'home/+' --since 5y --step 1mo --columns mean\n"
                 "  hearsay history --topic meter --since 7d --step 1d --with increase\n"
-                "  hearsay history --list\n",
+                "  hearsay history --list\n"
+                "  hearsay history --list --topic '$influx/#'\n",
     CLI_ROWS(rows),
 };
 

@@ -57,6 +57,28 @@ append_object(void *ctx, struct str object)
     buf_sayf(all, "%s%.*s", all->n > 0 ? "," : "", STR_ARG(object));
 }
 
+static bool
+get_object(struct hearsay *h, const char *path, const struct hearsay_pair *param, struct view *out)
+{
+    const char *body;
+    size_t      bytes;
+    return hearsay_get(h, path, param, param ? 1 : 0, &body, &bytes) == HEARSAY_OK &&
+           view_open(out, (struct str){(const uint8_t *)body, bytes});
+}
+
+/* Asks for the rights first, because the broker would report a forbidden request as a refusal. */
+static bool
+has_written_series(struct hearsay *h)
+{
+    struct view       answer;
+    struct json_value item;
+    if (!get_object(h, "/rights", NULL, &answer) || !view_get(&answer, "points") ||
+        !get_object(h, "/series", &(struct hearsay_pair){"filter", "$influx/#"}, &answer))
+        return false;
+    struct str series = view_items(view_get(&answer, "series"));
+    return view_next(&series, &item);
+}
+
 int
 history_list(struct hearsay *h, const struct options *o)
 {
@@ -78,5 +100,11 @@ history_list(struct hearsay *h, const struct options *o)
     else if (code == EXIT_OK)
         cli_sayf(o, "no matching topic has statistics yet\n");
     buf_fini(&all);
+
+    const bool is_for_all = topics->count == 0 || (topics->count == 1 && topics->text[0][0] == '#');
+    fflush(stdout);
+    if ((code == EXIT_OK || hearsay_http_status(h) == 403) && is_for_all && has_written_series(h))
+        cli_sayf(o, "# does not match the series that were written with InfluxDB's API: list them "
+                    "with --list --topic '$influx/#'\n");
     return code == EXIT_OK ? cli_finish("history") : code;
 }

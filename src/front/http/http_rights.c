@@ -32,6 +32,8 @@ http_rights(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     render_text(&h->text, conn_is_anonymous(c) ? STR("") : conn_user(c));
     for (size_t i = 0; i < sizeof members / sizeof *members; i++)
         buf_sayf(&h->text, ",\"%s\":%s", members[i].name, members[i].value ? "true" : "false");
+    if (has_statistics && is_admitted && conn_may_subscribe(c, STR("$influx/#")))
+        render(&h->text, STR(",\"points\":true"));
     if (conn_is_viewer(c))
         render(&h->text, STR(",\"viewer\":true"));
     render(&h->text, STR("}\n"));

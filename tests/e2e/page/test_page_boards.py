@@ -138,7 +138,7 @@ def test_tiles_fill_their_rows_keep_their_units_and_fade(broker):
     save_board(broker, "home", values + [{"series": [{"topic": "meter"}], "name": str(i)} for i in range(3)])
     with Page(broker.url("/#boards/home?wall=1")) as page:
         page.wait(".tile.stale", "silent for")
-        assert page.texts(".reading")[:3] == ["123,456,789,012kWh per day", "ON", "7"] and len(page.texts(".tile.stale")) == 1
+        assert page.texts(".reading")[:3] == ["123,456,789,012kWh per day", "On", "7"] and len(page.texts(".tile.stale")) == 1
         for width, rows in ((1920, [5, 4, 3]), (1000, [5, 4, 2, 1]), (360, [2, 2, 2, 2, 1, 1, 1, 1])):
             page(f"await page.setViewportSize({{width: {width}, height: 1080}})")
             wait_for(lambda: page("""return page.locator('.tile').evaluateAll(tiles =>

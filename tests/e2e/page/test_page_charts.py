@@ -72,12 +72,12 @@ def test_series_are_found_overlaid_and_saved(cluster):
         page.click("#charts .spans >> text=7 days")
         page("await page.reload()")
         page.wait(".legend li:nth-child(4)", odd)
-        assert page.texts(".legend a") == ["home/room 3 › temperature", "home/room 30 › temperature", "home/room 3 › humidity", odd]
-        assert page.texts(".legend b") == ["22°", "17.5°", "50 %", "off"]
+        assert page.texts(".legend a") == ["home/room 3 › Temperature", "home/room 30 › Temperature", "home/room 3 › Humidity", odd]
+        assert page.texts(".legend b") == ["22°", "17.5°", "50 %", "Closed"]
         assert page("return page.locator('.plot .band').first().evaluate(e => e.getBBox().height)") > 20
         assert page("return page.locator('.plot .on').evaluate(e => e.getBBox().width)") > 10
         page("const on = await page.locator('.plot .on').boundingBox(); await page.mouse.move(on.x + on.width / 2, on.y)")
-        assert page.texts(".legend b") == ["22°", "17.5°", "50 %", "on"] and page.texts("img") == []
+        assert page.texts(".legend b") == ["22°", "17.5°", "50 %", "Open"] and page.texts("img") == []
         page.check()
         titles, first, *_ = save_table(page, ";")
         assert titles[1:4] == ["home/room 3#temperature", "home/room 3#temperature min", "home/room 3#temperature max"]

@@ -9,12 +9,9 @@ from support import npm
 from support.browser_page import Page
 from support.cluster import clean_env
 from support.house import HOSTILE, announcement, publish_all, publish_lines, save_board
+from support.mixed_house import READ_CARDS
 
 pytestmark = pytest.mark.long
-
-CARDS = """return page.locator('.device').evaluateAll(cards => Object.fromEntries(cards.map(card => [
-    card.querySelector('h2').textContent,
-    Object.fromEntries([...card.querySelectorAll('.rows a')].map(row => [row.firstChild.textContent, row.lastChild.textContent]))])))"""
 
 # The component, its template and further keys, the body of its message, and what the card shows.
 FORMS = {
@@ -144,7 +141,7 @@ def test_announcements_name_values_everywhere_and_bad_ones_hide_nothing(broker):
         page.wait(".device details", "15")
         page("await page.locator('.device:has-text(\"Farm\") summary').click()")
         page.wait(".device:has-text('Farm') details .rows a")
-        cards = page(CARDS)
+        cards = page(READ_CARDS)
         assert cards["Farm"] == {name + "raw" * (name in ("Unknown", "Hex")): form[4] for name, form in FORMS.items()}
         assert cards["Barn"] == {"Yield": "7.5 kWh", "Battery": "3 %", "Gap": "15"}
         assert [values for name, values in cards.items() if name.startswith(HOSTILE)] == [{HOSTILE + "raw": HOSTILE}]
@@ -183,7 +180,7 @@ def test_announcements_name_values_everywhere_and_bad_ones_hide_nothing(broker):
         publish_all(broker, [("homeassistant/device/barn/config", "")])
         publish_lines(broker, [announcement("Shed", "Later", "sensor", "farm/Body")])
         page.wait(".device:has-text('Shed')", "51.8")
-        assert "Barn" not in page(CARDS)
+        assert "Barn" not in page(READ_CARDS)
         assert [url for url in page("return asked") if not url.startswith(broker.url("/"))] == []
 
 
@@ -224,7 +221,8 @@ def test_the_announcements_of_zigbee2mqtt(broker):
     with Page(broker.url("/#devices")) as page:
         page.wait(".device")
         assert {
-            name: {key: shown for key, shown in values.items() if shown != "–"} for name, values in page(CARDS).items()
+            name: {key: shown for key, shown in values.items() if shown != "–"}
+            for name, values in page(READ_CARDS).items()
         } == {
             "Door": {"Door": "Open", "Battery": "91 %"},
             "Plug": {"State": "On", "Power": "41.5 W", "Energy": "12.25 kWh"},

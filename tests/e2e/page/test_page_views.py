@@ -126,7 +126,7 @@ def test_the_tree_has_a_value_for_every_topic(cluster, tmp_path):
 def test_the_tree_shows_the_values_that_matter(broker):
     """Broken if a row shows times, ids or signal strengths before readings, or the values take a request each."""
     cases = {"climate": ({"battery": 97, "humidity": 48.123, "last_seen": "2026-01-02T03:04:05Z", "linkquality": 80, "temperature": 21.5}, "21.5° · 48.12 %"),
-             "door": ({"battery": 97, "contact": False, "linkquality": 60}, "contact false"),
+             "door": ({"battery": 97, "contact": False, "linkquality": 60}, "Open"),
              "inverter": ({"value": 1500.4}, "1,500"),
              "other": ({"id": 7, "ts": 1767323045, "level": 3, "mode": HOSTILE[:20]}, f"level 3 · mode {HOSTILE[:20]}"),
              "plug": ({"Time": "2026-01-02T03:04:05", "ENERGY": {"Total": 412.5, "Factor": 0.9, "Power": 60, "Voltage": 230}}, "60 W · 412.5 kWh")}

@@ -545,6 +545,7 @@ static const struct api_field rights[] = {
     {"user", "string", "the caller's name; empty without a login"},
     {"read", "boolean", "the caller may read some of the topics that # matches"},
     {"statistics", "boolean", "it may read, and the broker keeps statistics"},
+    {"points?", "boolean", "true if it may list the statistics of some written points"},
     {"monitor", "boolean", "it may see the cluster and its clients"},
     {"viewer?", "boolean", "true if it may only look"},
     {"admin", "boolean", "it may do everything"},
