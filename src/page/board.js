@@ -1,25 +1,23 @@
 // Shows a board as tiles, and keeps it live. One request a second reads all its values, and notices when the board itself changes.
 
-import {readAlarms} from "./alarm_states.js";
 import {changeBoard, readBoard, topicOf} from "./board_store.js";
 import {editLabels, toast} from "./pin.js";
 import {Snapshot} from "./snapshot.js";
 import {ChartTile, ValueTile} from "./tiles.js";
 import {layOut} from "./tiling.js";
-import {button, hashOf, link, make, repeat, setText, visible} from "./words.js";
+import {button, hashOf, link, make, repeat, visible} from "./words.js";
 
-const LOOK_MS = 1000, ALARMS_MS = 2000, ALARMS_MS_EACH = 2;
+const LOOK_MS = 1000;
 
 export class Board {
   /** `range`, if given, replaces the ranges of all charts. `onItems(count)` is called after each change; the count is undefined if there is no board. */
   constructor(name, range, onItems) {
     Object.assign(this, {name, range, onItems, tiles: [], run: new AbortController(), note: make("p", "warning"), grid: make("div", "tiles")});
-    Object.assign(this, {snapshot: new Snapshot(), alarms: [], alarmNote: make("p", "warning"), resizes: new ResizeObserver(() => requestAnimationFrame(() => layOut(this.grid)))});
-    this.note.role = this.alarmNote.role = "status";
-    this.element = make("div", "", this.note, this.alarmNote, this.grid);
+    Object.assign(this, {snapshot: new Snapshot(), resizes: new ResizeObserver(() => requestAnimationFrame(() => layOut(this.grid)))});
+    this.note.role = "status";
+    this.element = make("div", "", this.note, this.grid);
     this.resizes.observe(this.grid);
     repeat(() => this.look(), LOOK_MS, this.run.signal);
-    repeat(() => this.lookAtAlarms(), ALARMS_MS, this.run.signal);
   }
 
   close() {
@@ -29,22 +27,11 @@ export class Board {
     this.element.remove();
   }
 
-  async lookAtAlarms() {
-    try {
-      this.alarms = (await readAlarms(this.run.signal)).on;
-      setText(this.alarmNote, "");
-      return ALARMS_MS + ALARMS_MS_EACH * this.alarms.length;
-    } catch (problem) {
-      setText(this.alarmNote, `The tiles cannot show alarms. ${problem.message}`);
-      return problem.status === 401 ? 60 * LOOK_MS : undefined;
-    }
-  }
-
   async look() {
     try {
       const tiles = [...this.tiles], topic = topicOf(this.name);
-      await this.snapshot.update([{topic, field: ""}, ...tiles.flatMap(tile => tile.needs())], this.run.signal);
-      for (const tile of tiles) tile.paint(this.snapshot, this.alarms);
+      await this.snapshot.update([{topic, field: ""}, ...tiles.flatMap(tile => tile.sources)], this.run.signal);
+      for (const tile of tiles) tile.paint(this.snapshot);
       const own = this.snapshot.messages.get(topic), version = own?.hasRetained ? own.id : "";
       if (version === this.version) return undefined;
       this.version = version;

@@ -1,10 +1,14 @@
-// The view Boards: #boards/NAME shows one, `since` and `until` give all its charts one range, and `wall=1` leaves out all controls.
+// The view Boards: #boards/NAME shows one, `since` and `until` give all its charts one range, and `wall=1` replaces the controls by the troubles of the house.
 
+import {showAllTroubles} from "./attention.js";
 import {Board} from "./board.js";
 import {isBoardName, listBoards, ownBoard, removeBoard} from "./board_store.js";
-import {mayList} from "./broker.js";
+import {events, mayList} from "./broker.js";
 import {asChanges, isSameRange, RangePicker, rangeIn} from "./ranges.js";
+import {layOut} from "./tiling.js";
 import {changed, fill, find, hashOf, link, visible} from "./words.js";
+
+const WALL_DEVICES_MAX = 6;
 
 const view = find("boards"), edit = find("board-edit"), note = find("board-note");
 let board, name, range, parameters;
@@ -33,6 +37,13 @@ async function paintTabs() {
   fill(find("board-tabs"), names.length < 2 && names[0] === name ? [] : names.map(one => Object.assign(link(hashOf("boards", one), visible(one)), {ariaCurrent: one === name ? "page" : null})));
 }
 
+function paintTroubles() {
+  if (document.body.classList.contains("wall")) showAllTroubles(find("wall-troubles"), WALL_DEVICES_MAX);
+  else find("wall-troubles").replaceChildren();
+  if (board) layOut(board.grid);
+}
+
+events.addEventListener("attention", paintTroubles);
 edit.addEventListener("click", () => setEditing(!view.classList.contains("editing")));
 find("board-remove").addEventListener("click", async () => {
   if (!confirm(`Delete the board “${name}”? Its readings are kept.`)) return;
@@ -55,6 +66,7 @@ export async function show(wanted, query) {
   name = isBoardName(wanted) ? wanted : [ownBoard(names), ...names].find(one => names.includes(one)) ?? ownBoard(names);
   [parameters, range] = [query, query.has("since") ? rangeIn(query) : undefined];
   document.body.classList.toggle("wall", query.has("wall"));
+  paintTroubles();
   document.title = `${find("board-name").textContent = visible(name)} – Hearsay`;
   find("board-wall").href = hashOf("boards", name, changed(query, {wall: ["1"]}));
   find("board-leave").href = hashOf("boards", name, changed(query, {wall: []}));

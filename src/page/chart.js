@@ -1,6 +1,7 @@
 // A chart: it loads the series of its sources, keeps them current, and shows them as a plot with a legend.
 
 import {events} from "./broker.js";
+import {isFilter} from "./catalog.js";
 import {csvOf} from "./csv.js";
 import {labelOf, meaningOf} from "./directory.js";
 import {Plot, stateOf} from "./plot.js";
@@ -74,7 +75,7 @@ function summarize(track) {
   const remark = (...parts) => [...parts, approximate && "approximate", doubtful && "doubtful"].filter(Boolean).join(" · ");
   if (kind === "meter") return [`${rounded(increase)}${unit}`, remark("in total", leaps && `without ${many(leaps, "leap")}`)];
   if (kind === "state") return [last !== 0 ? on : off, remark(isBinary && average !== null && `${on.toLowerCase()} for ${Number((100 * average).toPrecision(3))} % of the time`)];
-  const min = Math.min(...points.map(point => point.min)), max = Math.max(...points.map(point => point.max)), [energyUnit, divisor] = energyUnitOf(track);
+  const min = Math.min(...points.map(point => point.lowest)), max = Math.max(...points.map(point => point.highest)), [energyUnit, divisor] = energyUnitOf(track);
   const energy = /^ [kM]?W$/.test(unit) && integral !== null && `${rounded(integral / divisor)}${energyUnit} in total`;
   return [`${digitsOf(track.meaning, last)}${unit}`, remark(`min ${rounded(min)}`, average !== null && `average ${rounded(average)}`, `max ${rounded(max)}`, energy),
     many(points.reduce((sum, point) => sum + point.count, 0), "reading")];
@@ -86,7 +87,7 @@ function describeAt({points, kind, unit, isEnergy, words: [off, on]}, time) {
   if (!point) return ["–", "no value"];
   if (kind === "state") return [{on, off, mixed: `${on} and ${off.toLowerCase()}`}[stateOf(point)], ""];
   if (kind === "meter") return [`${rounded(point.value)}${unit}`, isEnergy || point.count === 0 ? "" : `meter at ${rounded(point.last)}`];
-  return [`${rounded(point.value)}${unit}`, point.count === 0 ? "no new reading" : point.min === point.max ? "" : `min ${rounded(point.min)} · max ${rounded(point.max)}`];
+  return [`${rounded(point.value)}${unit}`, point.count === 0 ? "no new reading" : point.min === point.max ? "" : `min ${rounded(point.lowest)} · max ${rounded(point.highest)}`];
 }
 
 export class Chart {
@@ -128,10 +129,11 @@ export class Chart {
     if (this.series.every(series => series.stepMs === undefined)) return;
     const {since: asked, until} = resolve(this.range), tracks = this.series.flatMap(series => series.tracks(asked));
     const since = tracks.length > 0 ? Math.min(...tracks.map(track => track.period ? Math.max(track.from, asked) : asked)) : asked;
-    const isOneField = tracks.length > 1 && tracks.every(track => track.field === tracks[0].field);
+    const deviceOf = track => track.meaning?.device.name ?? visible(track.topic);
+    const isOneField = tracks.length > 1 && tracks.every(track => track.field === tracks[0].field && titleOf([track]) === titleOf([tracks[0]])) && new Set(tracks.map(deviceOf)).size === tracks.length;
     const isOneTopic = tracks.length > 1 && tracks.every(track => track.topic === tracks[0].topic && track.field);
     tracks.forEach((track, i) => Object.assign(track, {color: `color-${i % COLORS}`,
-      name: isOneField ? track.meaning?.device.name ?? visible(track.topic) : isOneTopic ? track.meaning?.name ?? visible(track.field) : nameOf(track),
+      name: isOneField ? deviceOf(track) : isOneTopic ? track.meaning?.name ?? visible(track.field) : nameOf(track),
       unit: this.unit ? ` ${visible(this.unit)}` : unitOf(track.topic, track.field)}));
     for (const track of tracks) if (track.isEnergy) Object.assign(track, asEnergy(track));
     const names = JSON.stringify(tracks.map(track => [track.name, track.kind]));
@@ -183,7 +185,16 @@ export class Chart {
     });
   }
 
+  /** Returns the sources, with the drawn topics instead of each filter. */
+  values() {
+    return this.sources.flatMap(source => isFilter(source.topic) ? this.tracks.filter(track => track.source === source) : [source]);
+  }
+
+  fileName() {
+    return `${suggestName(this.sources)} ${dateOf(this.since)} to ${dateOf(this.until - 1)}`;
+  }
+
   saveCsv() {
-    if (this.tracks.length > 0) saveFile(`${suggestName(this.sources)} ${dateOf(this.since)} to ${dateOf(this.until - 1)}`, "csv", csvOf(this.tracks));
+    if (this.tracks.length > 0) saveFile(this.fileName(), "csv", csvOf(this.tracks));
   }
 }

@@ -1,6 +1,7 @@
 // The view Charts: one chart of any topics and fields. The URL holds its whole state, and the controls only change the URL.
 
 import {offerAlarm} from "./alarm_form.js";
+import {showTroubles} from "./attention.js";
 import {events, mayList} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./chart.js";
@@ -11,6 +12,7 @@ import {offerNaming} from "./name_form.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn, resolve} from "./ranges.js";
 import {nounOf} from "./readings.js";
+import {saveReadings} from "./readings_file.js";
 import {COUNTERS, hasBars, KINDS, PERIODS} from "./series.js";
 import {breakable, button, count, find, make, repeat, visible} from "./words.js";
 
@@ -100,6 +102,7 @@ search.form.addEventListener("submit", async event => {
   search.select();
 });
 find("chart-csv").addEventListener("click", () => chart.saveCsv());
+find("chart-readings").addEventListener("click", event => saveReadings(chart, event.currentTarget));
 find("chart-pin").addEventListener("click", () => pinChart(sources, range));
 
 // ---- the view ----
@@ -126,6 +129,7 @@ export function show(_, query) {
   paintChecks();
   if (sources.length > 0 && !mayList()) find("chart-name").textContent = "Sign in to see this chart";
   if (sources.length > 0 && mayList()) openChart();
+  paintTroubles();
 }
 
 function openChart() {
@@ -137,6 +141,9 @@ function openChart() {
   offerCorrection(find("chart-correct"), chart);
 }
 events.addEventListener("removed", () => chart && openChart());
+
+const paintTroubles = () => showTroubles(find("chart-troubles"), chart?.values() ?? []);
+events.addEventListener("attention", paintTroubles);
 
 export function hide() {
   chart?.close();

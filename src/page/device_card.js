@@ -3,9 +3,9 @@
 import {watches} from "./alarm_states.js";
 import {hashOfChart} from "./chart.js";
 import {asWords} from "./description.js";
+import {absenceAt, QUIET_MS} from "./devices.js";
 import {hashOfDevice} from "./directory.js";
 import {editNames} from "./name_form.js";
-import {DAY_MS, HOUR_MS} from "./ranges.js";
 import {isMeter, rankOf} from "./readings.js";
 import {connectionOf, describe, isExpired, mayAlert, offlineSince, statesAtZeroAndOne, withUnit} from "./values.js";
 import {age, button, count, hashOf, link, make, now, setText, visible} from "./words.js";
@@ -18,7 +18,6 @@ import {age, button, count, hashOf, link, make, now, setText, visible} from "./w
  */
 
 const ROWS_OPEN = 10;
-const QUIET_MS = DAY_MS + HOUR_MS; // even a sleeping sensor reports once a day
 const EMPTY_ROW = make("a", "", make("span"), make("b")); // cloning is faster than building thousands of rows
 
 /**
@@ -69,7 +68,7 @@ export class Card {
   alerts = [];
   /** Is higher for worse trouble, and 0 for none. */
   trouble = 0;
-  /** Is "offline", "silent", "partly offline" or "". */
+  /** Is "offline", "silent", "partly offline", "partly silent" or "". */
   absence = "";
   /** The time of the newest message, or "". */
   time = "";
@@ -164,6 +163,9 @@ export class Card {
         device.availability.length > 1 && device.values.some(value => offlineSince(value, snapshot))
           ? "partly offline"
           : "";
+    const absences = this.topics.map(absenceAt).filter(Boolean);
+    if (absences.length > 0)
+      this.absence ||= (absences.length < this.topics.length ? "partly " : "") + absences[0].split(" ")[0];
     this.trouble = this.alarms.length + this.alerts.length > 0 ? 2 : this.absence ? 1 : 0;
   }
 

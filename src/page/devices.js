@@ -1,35 +1,46 @@
 // Finds the devices that are in trouble. A device may show that in four ways, none of which needs any configuration:
 // its will says "offline", its regular messages stop, its MQTT connection is lost, or the broker refuses it.
-// A device that has announced itself may also report a low battery, a leak or smoke.
+// A device may also report a low battery, a leak or smoke.
 // Each function returns findings for the overview: {name, detail, time, href}.
 
 import {askJson} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {KIND} from "./clients.js";
-import {devices, valuesAt} from "./directory.js";
+import {deviceAt, devices, hashOfDevice, meaningOf, shortfall} from "./directory.js";
 import {isAnnouncement} from "./discovery.js";
 import {readRange, readValues} from "./messages.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
 import {Snapshot} from "./snapshot.js";
-import {describe, mayAlert, withUnit} from "./values.js";
-import {age, duration, hashOf, now} from "./words.js";
+import {connectionOf, describe, deviceOfflineSince, isExpired, mayAlert, offlineSince, withUnit} from "./values.js";
+import {age, count, duration, hashOf, many, now} from "./words.js";
 
-const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 1000;
+const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 5000;
 const OFFLINE = /^\s*(\{\s*"(state|status)"\s*:\s*)?"?(offline|lost|disconnected)("|\s*$)/i;
-const SAMPLES = 20, SAMPLES_MIN = 8, SUSPECTS_MAX = 50, SILENCE_MS_MIN = 5 * MINUTE_MS;
-const CLIENTS_MAX = 20000, wait = 5;
+const SAMPLES = 20, SAMPLES_MIN = 8, SUSPECTS_MAX = 2000, RHYTHMS_EACH_LOOK = 50, SILENCE_MS_MIN = 5 * MINUTE_MS;
+export const QUIET_MS = DAY_MS + HOUR_MS; // even a sleeping sensor reports once a day
+export const CLIENTS_MAX = 20000;
+const wait = 5;
 const ORDERLY = ["disconnected", "taken_over", "kicked", "user_changed"];
 
-/** Reads something for each node of the catalog, but not again until the node has a newer message. */
-function cachedByNode(readAll) {
+/**
+ * Reads something for each node of the catalog, but not again until the node has a newer message.
+ * One call reads at most `most` nodes, and returns {found, unread}.
+ */
+function cachedByNode(readAll, most = Infinity) {
   let known = new Map();
   return async nodes => {
-    const outdated = nodes.filter(node => known.get(node)?.lsn !== node.lsn), lsns = outdated.map(node => node.lsn);
+    const outdated = nodes.filter(node => known.get(node)?.lsn !== node.lsn), unread = outdated.splice(most).length, lsns = outdated.map(node => node.lsn);
     (await readAll(outdated)).forEach((value, i) => known.set(outdated[i], {lsn: lsns[i], value}));
     known = new Map(nodes.map(node => [node, known.get(node)]));
-    return nodes.map(node => known.get(node)?.value).filter(Boolean);
+    return {found: nodes.map(node => known.get(node)?.value).filter(Boolean), unread};
   };
 }
+
+async function readTimes(nodes) {
+  const found = await readValues(nodes.map(node => node.path));
+  return nodes.map(node => found.has(node.path) && {node, time: found.get(node.path).time});
+}
+const readSuspectTimes = cachedByNode(readTimes), readDeviceTimes = cachedByNode(readTimes);
 
 const readOffline = cachedByNode(async nodes => {
   const found = await readValues(nodes.map(node => node.path));
@@ -57,7 +68,7 @@ const readRhythms = cachedByNode(async nodes => {
   const rhythms = [];
   for (const {path} of nodes) rhythms.push(await readRhythm(path));
   return rhythms;
-});
+}, RHYTHMS_EACH_LOOK);
 
 const isSilent = ({time, longestMs}) => now() - Date.parse(time) > Math.max(4 * longestMs, SILENCE_MS_MIN);
 const silenceInWords = ({time, usualMs}) => `silent for ${age(time)}; it used to send every ${duration(usualMs / 1000)}`;
@@ -83,9 +94,11 @@ async function findSilent() {
   const [last] = catalog.usedLast(node => !node.path.startsWith("$"), 1);
   const missedTurns = node => node === last ? Infinity : (last.lsn - node.lsn) * node.own / catalog.root.messages;
   const suspects = [...catalog.topics.values()].filter(node => node.own >= SAMPLES_MIN && !node.path.startsWith("$") && !AVAILABILITY.test(node.path) && !isAnnouncement(node.path) && missedTurns(node) >= 2);
-  const overdue = (await readRhythms(suspects.sort((a, b) => b.own - a.own).slice(0, SUSPECTS_MAX))).filter(isSilent);
+  const skipped = suspects.sort((a, b) => b.own - a.own).splice(SUSPECTS_MAX).length;
+  const quiet = (await readSuspectTimes(suspects)).found.filter(({time}) => isSilent({time, longestMs: 0}));
+  const {found, unread} = await readRhythms(quiet.map(one => one.node)), overdue = found.filter(isSilent);
   const newest = await readValues(overdue.map(one => one.topic)); // the catalog and the ranges lack what is not on disk yet
-  return overdue.filter(one => newest.has(one.topic)).map(one => ({...one, time: newest.get(one.topic).time})).filter(isSilent);
+  return {silent: overdue.filter(one => newest.has(one.topic)).map(one => ({...one, time: newest.get(one.topic).time})).filter(isSilent), unread: skipped + unread};
 }
 
 function hasSentSince(availability) {
@@ -93,31 +106,78 @@ function hasSentSince(availability) {
   return node && [node.parent, ...node.parent.children.values()].some(other => other.isTopic && other.lsn > node.lsn && !/\/(set|get|cmd|command)$/.test(other.path));
 }
 
-const alerts = new Snapshot();
+const snapshot = new Snapshot();
+let findingsByKey = new Map(), absentTopics = new Map(); // of the last look
 
-async function findAlerts(signal) {
-  const values = devices.flatMap(device => device.values).filter(mayAlert);
-  await alerts.update(values, signal);
-  const found = new Map();
-  for (const value of values) {
-    const {text = "", time} = alerts.readingOf(value) ?? {}, shown = describe(value, text), {name} = value.device;
-    if (shown.isTrouble && !found.has(value.device)) found.set(value.device, {name, time, href: hashOf("devices", name), detail: `${value.name}: ${withUnit(shown)}`});
-  }
-  return [...found.values()];
+const keyOf = (device, topic) => device ? `device ${device.id}` : `topic ${topic}`;
+const offlineInWords = (time, topic) => `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`;
+
+/** Returns what a device says about itself, as {alert, absence, time}. One value may be unavailable while the others work. */
+function examine(device) {
+  const readings = device.values.map(value => ({value, text: "", ...snapshot.readingOf(value)}));
+  const alerts = readings.filter(({value}) => mayAlert(value)).map(one => ({...one, shown: describe(one.value, one.text, one.time)})).filter(one => one.shown.isTrouble);
+  const alert = [...new Set(alerts.map(({value, shown}) => `${value.name}: ${withUnit(shown)}`))].join(" · ");
+  const since = deviceOfflineSince(device, snapshot), part = device.values.find(value => !value.isMinor && offlineSince(value, snapshot));
+  const expired = readings.find(({value, time}) => isExpired(value, time));
+  if (since) return {alert, time: since, absence: offlineInWords(since, device.availability.find(one => snapshot.readingOf(one)?.time === since)?.topic)};
+  if (part) return {alert, time: offlineSince(part, snapshot), absence: `${part.name}: ${offlineInWords(offlineSince(part, snapshot))}`};
+  return {alert, time: (expired ?? alerts[0])?.time, absence: expired ? `silent for ${age(expired.time)}` : ""};
 }
 
-const deviceAt = topic => valuesAt(topic)[0]?.device.name ?? topic;
+/** Finds the devices without a will that have not been heard for a day. A plain topic or a written series may well rest that long. */
+async function findQuiet(listed) {
+  const nodesOf = device => [...new Set(device.values.map(value => catalog.topics.get(value.topic)))].filter(node => node && !node.path.startsWith("$"));
+  const candidates = listed.filter(device => !device.isGuessed && !connectionOf(device, snapshot));
+  const times = new Map((await readDeviceTimes(candidates.flatMap(nodesOf))).found.map(({node, time}) => [node, time]));
+  return candidates.map(device => ({device, time: nodesOf(device).map(node => times.get(node) ?? "").sort().at(-1)})).filter(({time}) => now() - Date.parse(time) > QUIET_MS);
+}
 
+/** Returns the `findings`, one for each device, and as `gaps` the sentences that say what it has not looked at. */
 export async function findByTopics(signal) {
-  await catalog.load();
-  const offline = await readOffline(catalog.usedLast(node => AVAILABILITY.test(node.path), AVAILABILITY_MAX));
-  const silent = (await findSilent()).filter(({topic}) => !offline.some(({name}) => `${topic}/`.startsWith(`${name}/`)));
-  const absent = [
-    ...offline.map(({name, topic, time}) => ({name: deviceAt(name), time, detail: `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`, href: hashOf("topic", topic)})),
-    ...silent.map(one => ({name: deviceAt(one.topic), time: one.time, href: hashOf("topic", one.topic), detail: silenceInWords(one)}))];
+  const listed = devices, unlisted = shortfall, availability = listed.flatMap(device => device.availability), described = new Set(availability.map(one => one.topic));
+  const watched = listed.flatMap(device => device.values).filter(value => mayAlert(value) || value.expireMs < Infinity);
+  await Promise.all([catalog.load(), snapshot.update([...watched, ...availability], signal)]);
+  const wills = catalog.usedLast(node => AVAILABILITY.test(node.path) && !described.has(node.path), Infinity), unreadWills = wills.splice(AVAILABILITY_MAX).length;
+  const {found: offline} = await readOffline(wills), {silent, unread} = await findSilent(), quiet = await findQuiet(listed);
+  [findingsByKey, absentTopics] = [new Map(), new Map()];
   // An empty battery and the silence that follows it are one finding.
-  const alerting = await findAlerts(signal), absenceOf = name => absent.filter(one => one.name === name).slice(0, 1).map(one => one.detail);
-  return [...alerting.map(one => ({...one, detail: [one.detail, ...absenceOf(one.name)].join("; ")})), ...absent.filter(one => !alerting.some(({name}) => name === one.name))];
+  const add = (device, topic, found) => {
+    const key = keyOf(device, topic), one = findingsByKey.get(key) ?? {name: device?.name ?? topic, alert: "", ...found};
+    one.absence ||= found.absence;
+    findingsByKey.set(key, Object.assign(one, {detail: [one.alert, one.absence].filter(Boolean).join("; ")}));
+    if (topic !== undefined) absentTopics.set(topic, found.absence);
+  };
+  for (const device of listed) {
+    const found = examine(device);
+    if (found.alert || found.absence) add(device, undefined, {...found, href: hashOfDevice(device)});
+  }
+  for (const {name, topic, time} of offline) add(deviceAt(name), name, {time, absence: offlineInWords(time, topic), href: hashOf("topic", topic)});
+  for (const one of silent.filter(({topic}) => !offline.some(({name}) => `${topic}/`.startsWith(`${name}/`))))
+    add(deviceAt(one.topic), one.topic, {time: one.time, absence: silenceInWords(one), href: hashOf("topic", one.topic)});
+  for (const {device, time} of quiet)
+    for (const {topic} of device.values) add(device, topic, {time, absence: `silent for ${age(time)}`, href: hashOfDevice(device)});
+  const gaps = [unlisted, catalog.topics.size >= catalog.TOPICS_MAX ? `Only ${count(catalog.TOPICS_MAX)} topics are checked.` : "",
+    unreadWills + unread > 0 ? `The search for offline and silent devices has left out ${many(unreadWills + unread, "topic")}.` : ""];
+  return {findings: [...findingsByKey.values()], gaps: gaps.filter(Boolean)};
+}
+
+/** A will also speaks for the topics below its device. */
+const absentAbove = topic => topic.split("/").map((_, i, levels) => levels.slice(0, i + 1).join("/"))
+  .findLast(one => one === topic ? absentTopics.has(one) : absentTopics.get(one)?.startsWith("offline"));
+
+/** Returns words such as "silent for 3 hours" if the last look has found the topic silent, or offline by a will of no known device. */
+export const absenceAt = topic => absentTopics.get(absentAbove(topic))?.split(/[;,]/)[0] ?? "";
+
+/**
+ * Returns what the last look has found for a value: the finding and the alert of its device, and why the value itself is stale.
+ * @param {{topic: string, field: string}} source
+ * @returns {{finding?: import("./attention.js").Finding, alert: string, absence: string}}
+ */
+export function conditionOf({topic, field}) {
+  const value = meaningOf(topic, field), since = value && offlineSince(value, snapshot);
+  const absent = absentAbove(topic);
+  const finding = findingsByKey.get(keyOf(value?.device ?? deviceAt(topic), topic)) ?? (absent && findingsByKey.get(keyOf(deviceAt(absent), absent)));
+  return {finding, alert: finding?.alert ?? "", absence: since ? offlineInWords(since) : absenceAt(topic)};
 }
 
 /** Returns the MQTT clients of all brokers, with those that have left recently. */

@@ -1,20 +1,22 @@
 // Works out how many days of messages the disk holds now, and how many it has room for.
 
 import {askJson, rights} from "./broker.js";
+import {cluster} from "./cluster.js";
 import {readRange} from "./messages.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
-import {bytes, duration, now} from "./words.js";
+import {age, bytes, duration, now} from "./words.js";
 
 const WARN_DAYS = 30;
 let oldest, oldestReadAt = -Infinity;
 
 /**
- * Takes the member `disk` of GET /rates, and the time that the log covers, which may be undefined. Returns the share of the disk
- * that is in use, sentences, and whether the disk will be full within WARN_DAYS.
+ * Takes the member `disk` of GET /rates, the time that the log covers, which may be undefined, and the size of the statistics.
+ * Returns the share of the disk that is in use, sentences, and whether the disk will be full within WARN_DAYS.
  */
-export function forecast(disk, heldMs) {
-  const {file_bytes: used, free_bytes: free, retention_ms: retentionMs, retention_bytes: quota} = disk;
-  const result = (outlook, isTrouble = false) => ({share: used / (used + free), outlook, isTrouble, use: `${bytes(used)} used, ${bytes(free)} free`,
+export function forecast(disk, heldMs, statisticsBytes = 0) {
+  const {file_bytes: used, free_bytes: free, retention_ms: retentionMs, retention_bytes: quota} = disk, total = used + statisticsBytes;
+  const result = (outlook, isTrouble = false) => ({share: total / (total + free), outlook, isTrouble, use: `${bytes(total)} used, ${bytes(free)} free`,
+    backup: disk.backup_time ? `Last backup ${age(disk.backup_time)} ago.` : "No backup is recorded.",
     held: heldMs === undefined ? "" : `Holds ${duration(heldMs / 1000)} of messages`});
   if (free === 0) return result("The disk is full. Free some space, or delete messages and keep their statistics (hearsay delete --messages-only).", true);
   if (!(heldMs >= HOUR_MS)) return result(heldMs === undefined ? "" : "A forecast appears after an hour of messages.");
@@ -26,12 +28,12 @@ export function forecast(disk, heldMs) {
   return result(`The disk will be full in about ${duration((roomMs - heldMs) / 1000)}. Set retention-bytes, or a shorter retention.`, true);
 }
 
-/** Returns the answer of GET /rates. If the engine reports its disk, the answer also has a `forecast`. */
+/** Returns the answer of GET /rates, with `statisticsBytes`. If the engine reports its disk, the answer also has a `forecast`. */
 export async function readRates(signal) {
-  const rates = await askJson("rates", {signal});
+  const rates = await askJson("rates", {signal}), statisticsBytes = (cluster ?? await askJson("cluster", {signal})).statistics?.bytes ?? 0;
   if (rates.disk && rights.read && performance.now() - oldestReadAt > (oldest ? 10 : 0.2) * MINUTE_MS) {
     oldestReadAt = performance.now();
     oldest = (await readRange("#", "early=1&limit=1", undefined, "oldest").catch(() => undefined))?.messages[0]?.time;
   }
-  return {...rates, forecast: rates.disk && forecast(rates.disk, oldest && Math.max(0, now() - Date.parse(oldest)))};
+  return {...rates, statisticsBytes, forecast: rates.disk && forecast(rates.disk, oldest && Math.max(0, now() - Date.parse(oldest)), statisticsBytes)};
 }

@@ -1,6 +1,7 @@
 // Shows the view that the URL names, and signs users in and out.
 
 import * as alarms from "./alarms.js";
+import * as attention from "./attention.js";
 import * as boards from "./boards.js";
 import {events, isSignedIn, learnRights, mayList, rights, signIn, signOut} from "./broker.js";
 import * as charts from "./charts.js";
@@ -13,6 +14,7 @@ import * as groups from "./groups.js";
 import * as history from "./history.js";
 import * as overview from "./overview.js";
 import * as system from "./system.js";
+import * as tabs from "./tabs.js";
 import * as topic from "./topic.js";
 import * as topics from "./topics.js";
 import * as users from "./users.js";
@@ -42,9 +44,7 @@ function show() {
   if (before && next !== before) views[before].hide?.();
   shown = document.body.dataset.view = next;
   for (const view of Object.keys(views)) find(view).hidden = view !== next && !(next === "topic" && view === tab); // a topic appears beside the tree
-  for (const link of document.querySelectorAll("header nav a"))
-    link.hash === `#${tab}` ? link.setAttribute("aria-current", "page") : link.removeAttribute("aria-current");
-  document.querySelector("header nav [aria-current]").scrollIntoView({block: "nearest", inline: "center"}); // a phone shows only some tabs
+  tabs.select(tab);
   views[next].show(subject, query);
   document.title = next === "overview" ? "Hearsay" : `${find(next).querySelector("h1").textContent} – Hearsay`;
   if (!before || next === before) return;
@@ -112,6 +112,8 @@ await learnRights();
 paintRights();
 if (!mayList() && !rights.monitor) onLoginNeeded();
 cluster.watch();
+tabs.watch();
 await directory.watch();
 window.addEventListener("hashchange", show);
 show();
+attention.watch();

@@ -1,16 +1,17 @@
 // The first view answers "is everything all right?" in a line, and then shows the user's own board.
 // Each card below the board has its own sources, and lists findings that lead to their details.
 // A card that the user may not see stays hidden, and a card whose source fails counts as a problem, never as "all right".
+// Nor is everything all right if a check has left something out, or if the user's rights hide a part of the broker.
 
-import {readAlarms} from "./alarm_states.js";
+import {alarmCheck, deviceCheck} from "./attention.js";
 import {Board} from "./board.js";
 import {listBoards, ownBoard} from "./board_store.js";
 import {events, nameOf, mayList, rights} from "./broker.js";
 import {cluster, judgeBrokers} from "./cluster.js";
 import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
-import {findByTopics, findLost, findRefused, readClients} from "./devices.js";
+import {CLIENTS_MAX, findLost, findRefused, readClients} from "./devices.js";
 import {readRates} from "./disk.js";
-import {age, button, count, fill, find, hashOf, link, make, many, repeat, visible} from "./words.js";
+import {button, count, fill, find, hashOf, link, make, many, repeat, setText, visible} from "./words.js";
 
 const LOOK_MS = 3000, LOOK_MS_EACH_CLIENT = 3, SHOWN = 4, URGENT = 3, SHOWN_MAX = 200, NAME_MAX = 200;
 
@@ -53,12 +54,17 @@ const alarms = new Card("card-alarms"), devices = new Card("card-devices"), conn
 const disk = new Card("card-disk"), brokers = new Card("card-brokers");
 const cards = [alarms, devices, connectors, disk, brokers];
 const unanswered = new Set(); // the checks that have no result yet
-let run, board, isLost = false;
+let run, board, isLost = false, clientsGap = "";
+
+const seesAll = () => rights.admin || rights.viewer;
 
 function paintVerdict() {
   const problems = cards.reduce((sum, card) => sum + card.problems.length, 0), mayCheck = cards.some(card => !card.element.hidden);
+  const gaps = [...deviceCheck.gaps, clientsGap].filter(Boolean).join(" ");
+  const calm = gaps ? ["warn", "Not everything could be checked"] : ["", seesAll() ? "Everything is all right" : "No problems in what you may see"];
+  setText(find("unchecked"), gaps);
   const [kind, words] = isLost ? ["bad", "No broker answers"] : problems > 0 ? ["bad", `${many(problems, "thing")} ${problems === 1 ? "needs" : "need"} your attention`] :
-    unanswered.size > 0 ? ["none", "Checking…"] : mayCheck ? ["", "Everything is all right"] : ["none", "Sign in to see this broker"];
+    unanswered.size > 0 ? ["none", "Checking…"] : mayCheck ? calm : ["none", "Sign in to see this broker"];
   const withCause = one => ({...one, name: `${one.name.slice(0, NAME_MAX)} · ${one.detail.split(/[;,]/)[0]}`});
   const urgent = cards.flatMap(card => card === devices ? card.problems.slice(0, URGENT).map(withCause) : card.problems).slice(0, URGENT), rest = problems - urgent.length;
   fill(find("urgent"), [...urgent.map(({name, href}) => make("li", "", link(href, visible(name.slice(0, NAME_MAX))))),
@@ -69,20 +75,30 @@ function paintVerdict() {
 
 // ---- the checks ----
 
-async function checkAlarms(signal) {
-  const {on, muted} = await readAlarms(signal);
-  const hasSections = !cluster?.connectors || connectorsOf(cluster).some(one => one.kind === "alarm");
-  const mutedCount = new Set(muted.map(mute => mute.alarm)).size, mutes = mutedCount > 0 ? ` ${many(mutedCount, "alarm")} ${mutedCount === 1 ? "is" : "are"} muted.` : "";
-  alarms.set(checkAlarms, on.map(({alarm, topic, message, since}) => ({name: message, time: since, href: hashOf("topic", topic),
-    detail: `“${alarm}” has been on for ${age(since)}${message.includes(topic) ? "" : `: ${topic}`}`})), hasSections ? `No alarm is on.${mutes}` : "No alarm is set up.");
+const failed = detail => ({name: "This could not be checked", detail, href: "#system"});
+
+function describeQuietAlarms() {
+  const sections = connectorsOf(cluster).filter(one => one.kind === "alarm");
+  if (cluster?.connectors && sections.length === 0) return "No alarm is set up.";
+  const muted = new Set(alarmCheck.muted.map(mute => mute.alarm)).size, blind = sections.filter(one => one.name !== "hearsay" && one.last_value_time === null).length;
+  return [seesAll() ? "No alarm is on." : "No alarm that you may see is on.", muted > 0 && `${many(muted, "alarm")} ${muted === 1 ? "is" : "are"} muted.`,
+    blind > 0 && `${many(blind, "alarm")} ${blind === 1 ? "has" : "have"} no data.`].filter(Boolean).join(" ");
 }
 
 // This sentence mentions neither silence nor refusals, because alarms have their own rules, and only administrators see refusals.
 const ALL_ONLINE = "No device is known to be offline.";
-const checkTopics = async signal => devices.set(checkTopics, await findByTopics(signal), ALL_ONLINE);
+
+function showAttention() {
+  for (const [card, check, calm] of [[alarms, alarmCheck, describeQuietAlarms()], [devices, deviceCheck, ALL_ONLINE]]) {
+    if (check.failure === undefined) continue;
+    unanswered.delete(check);
+    card.set(check, [...check.findings, ...check.failure ? [failed(check.failure)] : []], calm);
+  }
+}
 
 async function checkClients(signal) {
   const clients = await readClients(signal), refused = rights.admin ? await findRefused(clients, signal) : [];
+  clientsGap = clients.length >= CLIENTS_MAX ? `Only ${count(CLIENTS_MAX)} clients are checked.` : "";
   devices.set(checkClients, [...refused, ...findLost(clients).filter(lost => !refused.some(one => one.name === lost.name))], ALL_ONLINE);
   return Math.max(LOOK_MS, clients.length * LOOK_MS_EACH_CLIENT);
 }
@@ -90,9 +106,8 @@ async function checkClients(signal) {
 async function checkDisk(signal) {
   const {forecast} = await readRates(signal);
   if (!forecast) return;
-  const {held, use, outlook, isTrouble} = forecast;
-  const [name, ...rest] = (isTrouble ? [outlook, use] : [held, use, outlook + (rights.statistics ? " Charts go back further than the messages." : "")]).filter(Boolean);
-  const finding = {name, detail: rest.join(". "), href: "#system"};
+  const {held, use, backup, outlook, isTrouble} = forecast;
+  const finding = {name: isTrouble ? outlook : use, detail: (isTrouble ? [`${use}.`, backup] : [backup, held && `${held}.`, outlook]).filter(Boolean).join(" "), href: "#system"};
   find("card-share").value = forecast.share;
   disk.set(checkDisk, isTrouble ? [finding] : [], "", [finding]);
 }
@@ -121,7 +136,7 @@ function keepChecking(card, check, isAllowed, signal) {
     try {
       return isAllowed() ? await check(signal) : undefined;
     } catch (problem) {
-      if (!signal.aborted) card.set(check, [{name: "This could not be checked", detail: problem.message, href: "#system"}]);
+      if (!signal.aborted) card.set(check, [failed(problem.message)]);
       return 3 * LOOK_MS;
     } finally {
       if (!signal.aborted) unanswered.delete(check);
@@ -141,6 +156,7 @@ async function showPinned(signal) {
   find("pinned").append(board.element);
 }
 
+events.addEventListener("attention", () => run && showAttention());
 events.addEventListener("cluster", () => run && checkCluster());
 for (const type of ["lost", "found"]) events.addEventListener(type, () => {
   isLost = type === "lost";
@@ -151,11 +167,11 @@ export function show() {
   hide();
   const {signal} = run = new AbortController(), mayMonitor = () => rights.monitor;
   if (rights.monitor) unanswered.add(checkCluster);
-  keepChecking(alarms, checkAlarms, mayList, signal);
-  keepChecking(devices, checkTopics, mayList, signal);
+  if (mayList()) unanswered.add(alarmCheck).add(deviceCheck);
   keepChecking(devices, checkClients, mayMonitor, signal);
   keepChecking(disk, checkDisk, mayMonitor, signal);
   checkCluster();
+  showAttention();
   paintVerdict();
   find("pinned").hidden = !mayList();
   if (mayList()) showPinned(signal);

@@ -3,6 +3,7 @@
 import {changeBoard, isBoardName, listBoards, ownBoard} from "./board_store.js";
 import {isFilter} from "./catalog.js";
 import {suggestName} from "./chart.js";
+import {meaningOf} from "./directory.js";
 import {unitOf} from "./readings.js";
 import {find, hashOf, link, visible} from "./words.js";
 
@@ -43,7 +44,10 @@ async function pin(shape, sources, range, hasUnit = true) {
   board.parentElement.hidden = false;
   form.value = shape;
   form.parentElement.hidden = !isSingle || !range;
-  open("Pin to a board", {name: suggestName(sources), unit: isSingle && hasUnit ? unitOf(topic, field).trim() : ""}, async labels => {
+  const suggested = {name: suggestName(sources), unit: isSingle && hasUnit ? unitOf(topic, field).trim() : ""};
+  open("Pin to a board", suggested, async labels => {
+    // A tile without labels of its own follows the device when its owner renames it.
+    if (isSingle && meaningOf(topic, field)) for (const key of ["name", "unit"]) if (labels[key] === suggested[key]) delete labels[key];
     lastBoard = board.value === NEW_BOARD ? newBoard.value.trim() : board.value;
     await changeBoard(lastBoard, items => [...items, {...labels, ...form.value === "value" ? {topic, field} : {series: sources, ...range}}]);
     toast("Pinned to ", link(hashOf("boards", lastBoard), visible(lastBoard)));

@@ -17,7 +17,7 @@ export const KINDS = new Map([["line", "Line"], ["meter", "Meter increase"], ["e
 /** What a bar may cover. Without `per`, the range decides. */
 export const PERIODS = new Map([["hour", {text: "1h", ms: HOUR_MS}], ["day", {text: "1d", ms: DAY_MS}],
   ["month", {text: "1mo", ms: 30 * DAY_MS, months: 1}], ["year", {text: "1y", ms: 365 * DAY_MS, months: 12}]]);
-/** The kinds of counters. Without `counter`, the topic's section decides, and then the device's announcement. */
+/** The kinds of counters. Without `counter`, the owner's choice decides, then the topic's section, and then the device's announcement. */
 export const COUNTERS = new Map([["lifetime", "Lifetime counter"], ["restarting", "Restarting counter"], ["net", "Net counter"]]);
 export const hasBars = ({topic, field, as}) => as ? as === "meter" || as === "energy" : isMeter(topic, field);
 
@@ -53,13 +53,16 @@ async function askInZone(path, signal) {
   }
 }
 
-/** A request's kind of counter would override the topic's section, so an announced kind needs a second request. */
-async function askForIncrease(path, {field, counter}, signal) {
-  const answer = await askInZone(counter ? `${path}&counter=${counter}` : path, signal);
-  const isNet = one => !one.counter && meaningOf(one.topic, field)?.isNet;
-  if (!answer.series.some(isNet)) return answer;
-  const net = await askInZone(`${path}&counter=net`, signal);
-  return {...answer, series: answer.series.map(one => (isNet(one) && net.series.find(other => other.topic === one.topic)) || one)};
+/** A request's kind of counter overrides the section of each topic, so an announced kind, or a filter's several kinds, need further requests. */
+async function askForIncrease(path, {topic, field, counter}, signal) {
+  const ask = kind => askInZone(kind ? `${path}&counter=${kind}` : path, signal);
+  const chosen = counter || meaningOf(topic, field)?.counter, answer = await ask(chosen);
+  const kinds = chosen ? [] : answer.series.map(one => meaningOf(one.topic, field)?.counter || (!one.counter && meaningOf(one.topic, field)?.isNet && "net"));
+  for (const kind of new Set(kinds.filter(Boolean))) {
+    const {series} = await ask(kind);
+    answer.series = answer.series.map((one, i) => (kinds[i] === kind && series.find(other => other.topic === one.topic)) || one);
+  }
+  return answer;
 }
 
 /** Returns {text, ms}, and for bars their `period`. Bars that would exceed the broker's limit of points get a longer period. */
@@ -86,7 +89,7 @@ function firstBarOf(range, step) {
 }
 
 /** Applies an announced scale to a point, or to the figures of a whole range. `spanMs` is the time in which its values held. */
-function convert(figures, {factor, offset}, spanMs) {
+export function convert(figures, {factor, offset}, spanMs) {
   const converted = {...figures}, has = name => typeof figures[name] === "number";
   for (const name of ["min", "mean", "max", "last", "average"].filter(has)) converted[name] = figures[name] * factor + offset;
   if (factor < 0) [converted.min, converted.max] = [converted.max, converted.min];
@@ -138,7 +141,10 @@ export class Series {
     this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.trackOf(one, step, from));
   }
 
-  /** Each point gets the `value` that is drawn, and the `end` of its step. Its `min` and `max` include a value that has only held. */
+  /**
+   * Each point gets the `value` that is drawn, and the `end` of its step. `lowest` and `highest` are readings: the step's own, or else
+   * the one that has held. `min` and `max` bound the shaded band, which also has to contain the average.
+   */
   trackOf({topic, points: raw, ...figures}, step, from) {
     const {field, as} = this.source, quantity = quantityOf(topic, field), isEnergy = as === "energy", meaning = meaningOf(topic, field);
     const isBinary = raw.every(({min, max, average}) => [min ?? average, max ?? average].every(n => !n || n === 1));
@@ -151,11 +157,11 @@ export class Series {
       const time = Date.parse(point.time), level = point.average ?? point.mean;
       const value = !step.period ? level : isEnergy ? point.integral : point.increase;
       return {time, end: all[i + 1] ? Date.parse(all[i + 1].time) : startOf(time, step, 1), value, count: point.count, last: point.last ?? level,
-        min: Math.min(point.min ?? level, level), max: Math.max(point.max ?? level, level)};
+        lowest: point.min ?? level, highest: point.max ?? level, min: Math.min(point.min ?? level, level), max: Math.max(point.max ?? level, level)};
     }).filter(point => point.value !== null);
     const isSwitch = ["state", "other"].includes(quantity.name) || !points.every(point => point.max === 0); // an idle plug has 0 W
     const kind = step.period ? "meter" : as || (isSwitch && isBinary && !meaning?.unit && !meaning?.scale ? "state" : "line");
-    return {source: this.source, topic, field, kind, isEnergy, isBinary, meaning, words, quantity, stepMs: step.ms, period: step.period, from, whole, points};
+    return {source: this.source, topic, field, kind, isEnergy, isBinary, meaning, scale, words, quantity, stepMs: step.ms, period: step.period, from, whole, points};
   }
 
   /** Returns a track for each topic, with the points whose steps end after `since`. Its `whole` has the figures of the range. */

@@ -40,7 +40,7 @@ async function lookAtClients(signal) {
 
 function describeStatistics(statistics) {
   return [
-    `The statistics keep ${count(statistics.series)} series in an additional ${bytes(statistics.bytes)}.`,
+    `The statistics keep ${count(statistics.series)} series in ${bytes(statistics.bytes)} of the used space.`,
     statistics.readings_days !== undefined && `Individual readings will be kept for ${many(statistics.readings_days, "day")}.`,
     statistics.hole_messages && `The readings of ${many(statistics.hole_messages, "message")} are still to be fetched.`,
     statistics.damaged_blocks && `The broker has found ${many(statistics.damaged_blocks, "damaged block")} of readings.`,
@@ -51,18 +51,18 @@ function describeStatistics(statistics) {
 async function look(signal) {
   find("system-note").hidden = rights.monitor;
   find("system-parts").hidden = !rights.monitor;
-  const {intervals, forecast} = rights.monitor ? await readRates(signal).catch(() => ({})) : {}; // a broker of an older release has no rates
+  const {intervals, forecast, statisticsBytes} = rights.monitor ? await readRates(signal).catch(() => ({})) : {}; // a broker of an older release has no rates
   find("figures").hidden = !intervals;
   find("disk").hidden = !forecast;
   if (!intervals) return;
   published.show(intervals.map(one => 1000 * one.publishes / one.length_ms));
   delivered.show(intervals.map(one => 1000 * one.deliveries / one.length_ms));
   connections.show(intervals.map(one => one.connections));
-  size.show(intervals.map(one => one.file_bytes));
+  size.show(intervals.map(one => one.file_bytes + statisticsBytes));
   if (!forecast) return;
   const statistics = cluster?.statistics;
   find("disk-share").value = forecast.share;
-  find("disk-facts").textContent = [`${forecast.use}.`, forecast.held && `${forecast.held}.`, forecast.outlook].filter(Boolean).join(" ");
+  find("disk-facts").textContent = [`${forecast.use}.`, forecast.backup, forecast.held && `${forecast.held}.`, forecast.outlook].filter(Boolean).join(" ");
   find("disk-statistics").textContent = !statistics ? "Charts only go back as far as the stored messages. Set the “statistics” option to keep values for years." :
     describeStatistics(statistics);
 }

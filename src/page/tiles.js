@@ -1,17 +1,17 @@
 // The tiles of a board. A tile turns red while an alarm on its value is on, and fades while that value is stale: its
-// device is offline, the announced `expire_after` has passed, or its regular messages have stopped.
+// device is offline, the announced `expire_after` has passed, or its regular messages have stopped. It says so in
+// words, and also names what its device reports, such as a low battery.
 
-import {watches} from "./alarm_states.js";
+import {alarmsOf} from "./attention.js";
 import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
-import {watchSilence} from "./devices.js";
+import {conditionOf, watchSilence} from "./devices.js";
 import {meaningOf} from "./directory.js";
 import {nameOfRange} from "./ranges.js";
 import {headlineOf, inWords} from "./readings.js";
-import {describe, isExpired, offlineSince} from "./values.js";
+import {describe, isExpired} from "./values.js";
 import {age, hashOf, link, make, setText, visible} from "./words.js";
 
 /**
- * @typedef {import("./alarm_states.js").AlarmState} AlarmState
  * @typedef {import("./snapshot.js").Snapshot} Snapshot
  * @typedef {import("./values.js").Shown} Shown
  * @typedef {{topic: string, field: string, as?: string, per?: string, counter?: string}} Source
@@ -20,6 +20,14 @@ import {age, hashOf, link, make, setText, visible} from "./words.js";
  */
 
 const LETTERS_MIN = 7; // shorter values all get the same font size
+const TROUBLES_SHOWN = 3;
+
+/** @param {string[]} troubles */
+function listOf(troubles) {
+  const distinct = [...new Set(troubles)];
+  const rest = distinct.splice(TROUBLES_SHOWN).length;
+  return visible([...distinct, ...(rest > 0 ? [`and ${rest} more`] : [])].join("; "));
+}
 
 class Tile {
   /** @param {Partial<Source>[]} sources */
@@ -39,32 +47,42 @@ class Tile {
     this.title = link("", "");
     /** @type {HTMLElement} */
     this.alarm = make("p", "alarmed");
-  }
-
-  /** Returns the fields that the snapshot has to read for this tile. */
-  needs() {
-    return this.sources.flatMap(one => [one, ...(meaningOf(one.topic, one.field)?.device.availability ?? [])]);
+    /** @type {HTMLElement} */
+    this.ailment = make("p", "ailment");
   }
 
   /**
-   * Sets the classes of the tile. Returns why its first value is stale if all its values are, and otherwise "".
+   * Returns why a value is stale, or "".
    * @param {Snapshot} snapshot
-   * @param {AlarmState[]} alarms
+   * @param {Source} source
    */
-  judge(snapshot, alarms) {
-    const reasons = this.sources.map((source, i) => {
-      const message = snapshot.messages.get(source.topic);
-      const meaning = meaningOf(source.topic, source.field);
-      if (!message) return "";
-      const {time} = snapshot.readingOf(source) ?? message;
-      if (meaning && offlineSince(meaning, snapshot)) return `offline · ${age(time)} ago`;
-      return isExpired(meaning, time) ? `silent for ${age(time)}` : this.silences[i](message).split(";")[0];
+  stalenessOf(snapshot, source) {
+    const message = snapshot.messages.get(source.topic);
+    const {absence} = conditionOf(source);
+    if (absence || !message) return absence;
+    const {time} = snapshot.readingOf(source) ?? message;
+    if (isExpired(meaningOf(source.topic, source.field), time)) return `silent for ${age(time)}`;
+    return this.silences[this.sources.indexOf(source)]?.(message).split(";")[0] ?? "";
+  }
+
+  /**
+   * Shows the troubles of these values. Returns why the first is stale if all of them are, and otherwise "".
+   * @param {Snapshot} snapshot
+   * @param {Source[]} values
+   */
+  judge(snapshot, values) {
+    const reasons = values.map(value => this.stalenessOf(snapshot, value));
+    const staleness = reasons.includes("") ? "" : (reasons[0] ?? "");
+    const ailments = values.flatMap((value, i) => {
+      const words = [conditionOf(value).alert, !staleness && reasons[i]].filter(Boolean).join(", ");
+      const device = meaningOf(value.topic, value.field)?.device.name ?? value.topic;
+      return !words ? [] : values.length > 1 ? `${device} · ${words}` : words;
     });
-    const alarm = alarms.find(one => this.sources.some(source => watches(one, source)));
-    const staleness = reasons.includes("") ? "" : reasons[0];
-    setText(this.alarm, alarm ? `Alarm: ${visible(alarm.alarm)}` : "");
-    this.alarm.title = alarm?.message ?? "";
-    this.element.classList.toggle("trouble", alarm !== undefined);
+    const alarms = alarmsOf(this.sources);
+    setText(this.alarm, alarms.length > 0 ? `Alarm: ${listOf(alarms.map(one => one.alarm))}` : "");
+    setText(this.ailment, listOf(ailments));
+    this.alarm.title = alarms[0]?.message ?? "";
+    this.element.classList.toggle("trouble", alarms.length > 0);
     this.element.classList.toggle("stale", staleness !== "");
     return staleness;
   }
@@ -87,6 +105,7 @@ export class ValueTile extends Tile {
       make("h2", "", this.title),
       make("p", "reading", this.value, this.unit),
       this.alarm,
+      this.ailment,
       this.remark,
     );
   }
@@ -97,32 +116,29 @@ export class ValueTile extends Tile {
 
   /**
    * Only a number has a unit, so a relay whose topic ends in POWER shows "ON", and not "ON W".
-   * @param {string} text
+   * @param {{text: string, time: string}} reading
    * @returns {Shown}
    */
-  describe(text) {
+  describe({text, time}) {
     const meaning = meaningOf(this.sources[0].topic, this.sources[0].field);
-    const shown = meaning ? describe(meaning, text) : {text: inWords(text), unit: ""};
+    const shown = meaning ? describe(meaning, text, time) : {text: inWords(text), unit: ""};
     return {...shown, unit: /^-?[\d.,]+(e[-+]\d+)?$/.test(shown.text) ? visible(this.item.unit || shown.unit) : ""};
   }
 
-  /**
-   * @param {Snapshot} snapshot
-   * @param {AlarmState[]} alarms
-   */
-  paint(snapshot, alarms) {
+  /** @param {Snapshot} snapshot */
+  paint(snapshot) {
     const [source] = this.sources;
     const message = snapshot.messages.get(source.topic);
     const reading = snapshot.readingOf(source);
     const whole = message && !source.field ? message : undefined;
-    const {text, unit} = reading ? this.describe(reading.text) : {text: whole ? headlineOf(whole) : "–", unit: ""};
+    const {text, unit} = reading ? this.describe(reading) : {text: whole ? headlineOf(whole) : "–", unit: ""};
     const time = (reading ?? whole)?.time;
-    const staleness = this.judge(snapshot, alarms);
+    const staleness = this.judge(snapshot, this.sources);
     const lack = message ? "This field is not in the latest message." : "No message that you may read.";
     setText(this.title, this.name());
     setText(this.value, text);
     setText(this.unit, unit);
-    setText(this.remark, time ? staleness || `${age(time)} ago` : lack);
+    setText(this.remark, staleness || (time ? `${age(time)} ago` : lack));
     this.unit.classList.toggle("degree", unit === "°");
     this.element.style.setProperty("--letters", String(Math.max(text.length + unit.length, LETTERS_MIN)));
   }
@@ -142,7 +158,11 @@ export class ChartTile extends Tile {
     this.title.href = hashOfChart(this.sources, this.range);
     this.title.textContent = this.name();
     this.element.classList.add("wide");
-    this.element.append(make("div", "line", make("h2", "", this.title), this.alarm, this.remark), this.chart.element);
+    this.element.append(
+      make("div", "line", make("h2", "", this.title), this.alarm, this.remark),
+      this.ailment,
+      this.chart.element,
+    );
   }
 
   name() {
@@ -151,13 +171,10 @@ export class ChartTile extends Tile {
     return visible(this.item.name || (isAnnounced ? nameOf(first) : titleOf(this.sources)));
   }
 
-  /**
-   * @param {Snapshot} snapshot
-   * @param {AlarmState[]} alarms
-   */
-  paint(snapshot, alarms) {
+  /** @param {Snapshot} snapshot */
+  paint(snapshot) {
     setText(this.title, this.name());
-    setText(this.remark, this.judge(snapshot, alarms) || nameOfRange(this.range));
+    setText(this.remark, this.judge(snapshot, this.chart.values()) || nameOfRange(this.range));
   }
 
   close() {

@@ -39,6 +39,9 @@ export function layOut(grid) {
       rowCounts[hasCharts ? "chart" : "value"] += 1;
     }
   }
-  const rest = isWall ? (innerHeight * (0.9 - VALUE_ROW_SHARE * rowCounts.value)) / (rowCounts.chart || 1) : 0;
+  grid.style.setProperty("--top", `${grid.offsetTop}px`);
+  const rest = isWall
+    ? (innerHeight * (0.97 - VALUE_ROW_SHARE * rowCounts.value) - grid.offsetTop) / (rowCounts.chart || 1)
+    : 0;
   grid.style.setProperty("--panel", `${Math.round(Math.max(rest - CHART_FRAME_HEIGHT, PANEL_HEIGHT_MIN))}px`);
 }

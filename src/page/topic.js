@@ -4,6 +4,7 @@
 // and show() then makes the view match it. If the range has an end, the chart and the history show it and stand still.
 
 import {addAlarm, offerAlarm} from "./alarm_form.js";
+import {showTroubles} from "./attention.js";
 import {download, openWhole, previewOf, sizeOf} from "./body.js";
 import {events, keepTrying, mayList, rights} from "./broker.js";
 import {filterOf, isFilter} from "./catalog.js";
@@ -18,6 +19,7 @@ import {offerNaming} from "./name_form.js";
 import {pinChart, pinValue} from "./pin.js";
 import {asChanges, isSameRange, RangePicker, rangeIn, resolve} from "./ranges.js";
 import {fieldInWords, fieldsOf, rankOf} from "./readings.js";
+import {saveReadings} from "./readings_file.js";
 import {gapWords, newRow, showMessage, showNote} from "./rows.js";
 import {addActions} from "./subtree.js";
 import * as tree from "./tree.js";
@@ -91,6 +93,7 @@ function paintFacts() {
   find("topic-facts").textContent = facts.filter(Boolean).join(" · ");
   const device = deviceAt(topic);
   Object.assign(find("topic-device"), {hidden: !device, href: device ? hashOfDevice(device) : "#devices"});
+  showTroubles(find("topic-troubles"), [{topic, field: ""}]);
 }
 
 function buttonsOf(field, isNumber, text) {
@@ -216,6 +219,7 @@ older.addEventListener("click", async () => {
 });
 find("topic-range").append(picker.element);
 find("topic-csv").addEventListener("click", () => chart.saveCsv());
+find("topic-readings").addEventListener("click", event => saveReadings(chart, event.currentTarget));
 find("topic-pin").addEventListener("click", () => pinChart(sources(), range));
 value.addEventListener("pointerdown", event => { isPressed = event.button === 0 && event.target.matches("button"); });
 for (const type of ["pointerup", "pointercancel"]) window.addEventListener(type, () => {

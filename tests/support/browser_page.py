@@ -66,6 +66,11 @@ class Page:
         """Goes to a URL that is relative to the present one."""
         self(f"await page.goto(new URL({json.dumps(target)}, page.url()).href)")
 
+    def open_tab(self, name):
+        """Clicks the link to a view, which may be in the menu, or be on its way from there to the tabs."""
+        self.click("body[data-view] #more-views summary")
+        self.click(f"header nav a:text-is('{name}')")
+
     def check(self):
         """Fails if axe-core objects to the view, the view is wider than the screen, or a script has failed."""
         url, problems = self("return [page.url(), [...await axe(), ...complaints]]")
@@ -102,7 +107,7 @@ def sign_in(page, name):
     page.wait("#sign", "Sign out")
 
 
-def save_table(page, delimiter=","):
-    name, data = download(page, "#chart-csv")
+def save_table(page, delimiter=",", button="#chart-csv"):
+    name, data = download(page, button)
     assert name.endswith(".csv")
     return list(csv.reader(io.StringIO(data.decode("utf-8-sig")), delimiter=delimiter))

@@ -132,6 +132,14 @@ refuse_size(struct conn *c, struct series_request *r)
                "range, and ask only meters for their increase");
         return;
     }
+    if (!r->chart.has_too_many_topics && r->query.grid.step_ms == 1) {
+        snprintf(
+            detail, sizeof detail,
+            "too many readings; the limit is %d for a series, and %d in all: shorten the range",
+            SERIES_LENGTH_MAX, SERIES_POINTS_MAX);
+        http_refuse_parameter(c, detail);
+        return;
+    }
     if (!r->chart.has_too_many_topics) {
         snprintf(
             detail, sizeof detail,
@@ -392,7 +400,8 @@ static const struct http_param rows[] = {
                          .has_near_misses = true, .changes_result = is_time),
     [STEP]  = HTTP_PARAM(
          "step", TEXT,
-         "a duration, or months or years such as 1mo; by default one that gives at most 300 points",
+         "a duration, months or years such as 1mo, or none for single readings; by default one that "
+          "gives at most 300 points",
          .has_near_misses = true, .changes_result = is_time),
     [ZONE]    = HTTP_PARAM("tz", TEXT,
                            "the time zone whose calendar the steps follow, such as Europe/Berlin"),
@@ -533,7 +542,13 @@ read_step(struct conn *c, const struct http_value *v, struct series_request *r)
 {
     char         detail[DETAIL_BYTES_MAX];
     struct grid *grid = &r->query.grid;
-    grid->step_ms     = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
+    /* Without figures, only the steps with a reading take room, so the range may be long. */
+    if (str_eq(v[STEP].text, STR("none"))) {
+        grid->step_ms = 1;
+        return (!v[WITH].text.p && r->first_writer.value < VALUE_AVERAGE) ||
+               http_refuse_parameter(c, "figures need a step such as 5m, and not step=none");
+    }
+    grid->step_ms = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
     if (v[STEP].text.p && !parse_step(v[STEP].text, grid))
         return http_refuse_parameter(
             c, "step must be a duration such as 10s, 5m or 1d, or months such as 1mo");

@@ -20,9 +20,14 @@ points_are_limited(void **state)
     struct chart set = {.field_count = 1, .grid.step_ms = 1};
     (void)state;
     for (int i = 0; i < SERIES_POINTS_MAX; i++)
-        assert_true(add_value(&set, i % 2 ? "a" : "b", i));
-    assert_true(add_value(&set, "a", 1));
+        assert_true(add_value(&set, (char[]){(char)('a' + i % 10), 0}, i));
+    assert_true(add_value(&set, "a", 0));
     assert_false(add_value(&set, "a", 2));
+    chart_clear(&set);
+
+    set.fold.is_stopped = false;
+    for (int i = 0; i <= SERIES_LENGTH_MAX; i++)
+        assert_int_equal(add_value(&set, "a", i), i < SERIES_LENGTH_MAX);
     chart_clear(&set);
 }
 

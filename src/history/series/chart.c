@@ -81,7 +81,8 @@ chart_add(struct chart *c, struct str topic, uint32_t field, int64_t ms,
         }
         memmove(&list->at[index + 1], &list->at[index], (list->count++ - index) * sizeof *list->at);
         list->at[index] = (struct series_point){.start_ms = start_ms};
-        c->fold.is_stopped |= ++c->point_count > SERIES_POINTS_MAX;
+        c->fold.is_stopped |=
+            ++c->point_count > SERIES_POINTS_MAX || list->count > SERIES_LENGTH_MAX;
     }
     summary_merge(&list->at[index].values, values);
     c->value_count += values->count;

@@ -8,6 +8,7 @@ enum {
     SERIES_TOPICS_MAX       = 100,
     SERIES_FIELDS_MAX       = 16,
     SERIES_POINTS_MAX       = 100000, /* of all series together; they take 64 bytes each */
+    SERIES_LENGTH_MAX       = 20000,  /* of one series; a point out of order moves the later ones */
     SERIES_NAMED_FIELDS_MAX = 100,    /* further paths are not named */
 };
 

@@ -170,6 +170,7 @@ def test_a_column_for_each_series(broker: Broker) -> None:
 
 @pytest.mark.parametrize("target, detail", [
     ("/series/t?tz=Mars/Olympus", "tz must be"), ("/series/t?tz=../../../etc/passwd", "tz must be"),
+    ("/series/t?step=none&with=average", "need a step"), ("/series/t?step=none&format=columns&value=increase", "need a step"),
     ("/series/t?step=0mo", "step must be"), ("/series/t?format=columns&value=median", "value must be"),
     ("/series/t?" + "&".join(f"field=f{i}" for i in range(17)), "at most 16 fields"), ("/series?filter=a/%23/b", "#")])
 def test_bad_requests(broker: Broker, target: str, detail: str) -> None:

@@ -370,7 +370,7 @@ def test_the_page(world):
         a.kill()
         b.publish("home/hall", "22.5")
         page.wait("#tail td", "22.5")
-        page("await page.click('nav >> text=History')")
+        page.open_tab("History")
         page.wait("#search-said", "2 messages")
         page.click("#found a")
         page.wait("#topic-value", "22.5")

@@ -35,11 +35,11 @@ def test_each_view(three):
     with mqtt.Client(a, HOSTILE) as client, Page(a.url("/")) as page:
         client.subscribe("home/#")
         page.wait("#state", "All 3 brokers are connected")
-        page.click("nav >> text=System")
+        page.open_tab("System")
         page.wait("#brokers li", "coordinator in term")
         page.wait("#brokers li", f"{b.port}: up to date, Lamport clock", timeout=5)
         assert page("return page.locator('#picture line:not(.cut)').count()") == 3
-        page.click("nav >> text=Topics")
+        page.open_tab("Topics")
         page.wait("#tree [role=treeitem]", HOSTILE)
         page.wait("#tree [role=treeitem]", "21.5")
         page.wait("#tail td", HOSTILE)
@@ -52,14 +52,14 @@ def test_each_view(three):
         page.wait("#tail td", "home/hall/lamp")
         assert c.http("GET", "/retained/home/%23").json()["messages"][0]["body"] == "on"
 
-        page("await page.click('nav >> text=History')")
+        page.open_tab("History")
         page.wait("#found td", HOSTILE)
         page("await page.fill('#search-text', '22.'); await page.click('#search-go')")
         page.wait("#search-said", "1 found in 4 messages")
         page("await page.click('#found button')")
         page.wait("#found tr.open td", "Lamport time")
 
-        page("await page.click('nav >> text=Clients')")
+        page.open_tab("Clients")
         page.wait("#sessions tr", HOSTILE)
         page.wait("#sessions .topics", "home/#")
 
@@ -79,11 +79,11 @@ def test_it_moves_to_another_broker(three):
         b.publish("t", "meanwhile")
         page.wait("#tail td", "meanwhile")
         page.wait("#state", f"127.0.0.1:{a.port} did not answer")
-        page.click("nav >> text=System")
+        page.open_tab("System")
         page.wait("#brokers li", "unreachable")
         page.click("nav >> text=Overview")
         page.wait("#card-brokers.trouble", "1 of 3 brokers unreachable")
-        page.click("nav >> text=Topics")
+        page.open_tab("Topics")
         a.start()
         a.publish("t", "afterwards")
         page.wait("#tail td", "afterwards")
@@ -97,7 +97,7 @@ def test_the_only_broker_comes_back(broker):
     """Broken when the page has to be loaded anew after a restart, or knows the cluster in one view alone."""
     with Page(broker.url("/#clients")) as page:
         page.wait("#state", "The broker is running")
-        page("await page.click('nav >> text=Topics')")
+        page.open_tab("Topics")
         page.wait("#tail-note", "Nothing has been published yet")
         broker.publish("t", "before")
         page.wait("#tail td", "before")
@@ -150,16 +150,16 @@ def test_each_message_is_shown_once(broker):
         bodies = "return page.locator('#tail td:nth-child(3)').allInnerTexts()"
         shown = page(bodies)
         assert shown in (["during 1", "during 0"], ["during 1", "during 0", "before"])
-        page("await page.click('nav >> text=History')")
+        page.open_tab("History")
         page.wait("#found td", "during 1")
         broker.publish("t", "meanwhile")
-        page("await page.click('nav >> text=Topics')")
+        page.open_tab("Topics")
         page.wait("#tail td", "meanwhile")
         assert page(bodies) == ["meanwhile", *shown]
-        page("await page.click('nav >> text=History')")
+        page.open_tab("History")
         lines = "\n".join(json.dumps({"topic": "t", "body": f"{i} of 199"}) for i in range(200))
         assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
-        page("await page.click('nav >> text=Topics')")
+        page.open_tab("Topics")
         page.wait("#tail td", "199 of 199")
         assert page(bodies) == ["199 of 199", "Many more messages arrived meanwhile. History has them.", "meanwhile", *shown]
 
@@ -228,7 +228,8 @@ def test_keyboard_alone(broker):
         assert page(press % ["Tab", "Tab", "Tab", "Enter", "Tab", "Tab"] + at) == "publish-body"
         page("await page.keyboard.type('on'); " + press % '["Enter"]')
         page.wait("#topic-log .body", "on")
-        page("await page.focus('nav >> text=Topics'); " + press % '["Tab", "Enter"]')
+        assert page("await page.focus('nav >> text=Topics'); " + press % '["Tab", "Enter", "Tab", "Escape"]' + at) == "More"
+        page(press % '["Enter"]' + "await page.focus('nav >> text=Work groups'); " + press % '["Tab", "Enter"]')
         page.wait("#search-said", "3 messages")
 
 
@@ -266,7 +267,7 @@ def test_users_sign_in(broker):
         page.wait("#tail td", "rain")
         assert page("return page.evaluate(() => localStorage.length)") == 0
         assert secret not in page("return page.url()")
-        page("await page.click('nav >> text=Users')")
+        page.open_tab("Users")
         page.wait("#user-list td", "ada")
         page.wait("#users-command", f"--host http://127.0.0.1:{broker.port} --user 'ada'")
         page("await page.click('text=Sign out')")
@@ -389,7 +390,7 @@ def test_an_open_page_causes_no_commit(cluster):
         page.wait("#tail td", "before")
         defer(broker, "after")
         page.wait("#tail td", "after")
-        page.click("nav >> text=History")
+        page.open_tab("History")
         page.wait("#found tbody tr:first-child", "after")
         page.click("nav >> text=Overview")
         page.wait("#verdict", "all right")

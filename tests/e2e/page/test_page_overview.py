@@ -25,7 +25,7 @@ def test_a_healthy_house_is_all_right(cluster, tmp_path):
         page.wait("#verdict", "Everything is all right")
         assert "Delete" not in page.text("body")
         page.check()
-        page.click("nav >> text=System")
+        page.open_tab("System")
         for _ in range(50):
             chatty.publish("chat", "x")
         page.wait("#card-clients li:first-child", "chatty")
@@ -68,6 +68,9 @@ def test_each_kind_of_trouble_leads_to_its_details(cluster, tmp_path):
             page.click(f"{row} a")
             page.wait(target, text)
             page("await page.goBack()")
+        page.go("#devices")
+        page.wait(".device.stale:has-text('dead')", "silent for 3 hours")
+        page.go("#overview")
         house.publish_all(broker, [("attic", '{"t":20}'), ("dead", "3"), (f"zigbee2mqtt/{HOSTILE}/availability", "online")])
         with mqtt.Client(broker, "unplugged"):
             page.wait("#verdict", "1 thing needs your attention")
@@ -107,7 +110,7 @@ def test_a_visit_adds_no_refusal(broker, anonymous):
 
     with Page(broker.url("/")) as page:
         page("globalThis.refused = []; page.on('response', r => [401, 403].includes(r.status()) && refused.push(r.url())); await page.reload()")
-        page.wait("#verdict", "Everything is all right" if anonymous else "Sign in")
+        page.wait("#verdict", "No problems in what you may see" if anonymous else "Sign in")
         visit_all()
         if anonymous:
             page.click("#sign")

@@ -42,6 +42,8 @@ def test_each_view_of_the_demonstration(cluster, tmp_path):
             page.wait("#topic-name", "Freezer")
             page.go("#devices")
             page.wait(".device.trouble:has-text('Attic')", "Alarm: hot")
+            for name, value in (("Washing machine", " W"), ("Bathroom", "9 %"), ("Greenhouse", "°C"), ("Water meter", "m³"), ("balcony", "Soil")):
+                page.wait(f".device:has-text('{name}')", value)
             assert page.texts(".device:has-text('Attic') a:has(.bad) span") == ["Temperature"]
             for target, last in house.DEMO_VIEWS.values():
                 page.go(target)
@@ -133,7 +135,7 @@ def test_the_tree_shows_the_values_that_matter(broker):
     publish_all(broker, [(topic, json.dumps(body)) for topic, (body, _) in cases.items()])
     with Page(broker.url("/#clients")) as page:
         page("globalThis.asked = []; page.on('request', request => asked.push(request.url()))")
-        page.click("nav >> text=Topics")
+        page.open_tab("Topics")
         page.wait("#tree .newest", "21.5")
         assert page.texts("#tree .newest") == [headline for _, headline in cases.values()]
         assert {url.count("topic=") for url in page("return asked") if "/latest" in url or "/retained" in url} == {len(cases)}
@@ -176,7 +178,7 @@ def test_a_subtree_is_searched_cleared_and_deleted(broker):
         page.click("#tail-actions summary")
         page.click("#tail-actions >> text=Search")
         page.wait("#search-said", "3 messages")
-        page.click("nav >> text=Topics")
+        page.open_tab("Topics")
         ask("Clear", "2 retained messages will be cleared")
         confirm("Cleared 2")
         assert [m["topic"] for m in broker.http("GET", "/retained/%23").json()["messages"]] == ["cart"]

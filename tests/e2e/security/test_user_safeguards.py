@@ -100,7 +100,9 @@ def test_the_page_asks_before_it_opens_the_cluster(broker):
     with Page(broker.url("/")) as page:
         page.wait("#login", "Sign in")
         page(f"await page.fill('#login-user', 'ada'); await page.fill('#login-secret', {json.dumps(secret)});"
-             "await page.keyboard.press('Enter'); await page.click('nav >> text=Users')")
+             "await page.keyboard.press('Enter')")
+        page.wait("#sign", "Sign out")
+        page.open_tab("Users")
         page.wait("#users-warning", CLIENT_ID_WARNING)
         for _ in range(2):
             assert "may do everything" in remove_anonymous("dismiss")

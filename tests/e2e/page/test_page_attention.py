@@ -1,0 +1,80 @@
+"""No view looks better than the house is, and the tabs fit its user (docs/operation/PAGE.md), in a browser."""
+
+import json
+
+import pytest
+
+from support.browser_page import PHONE, Page
+from support.cluster import free_ports, wait_for
+from support.house import HOSTILE, add_user, announcement, publish_all, publish_lines, save_board
+
+pytestmark = pytest.mark.long
+
+
+def test_each_view_names_the_troubles(cluster, tmp_path):
+    """Broken if a tile, a chart, a topic or the wall hides a trouble, or names one that its user may not see."""
+    (tmp_path / "conf").write_text(
+        "[alarm \"leak\"]\ntopic = floor/+\nwhen = value('wet') = 1\nmessage = text('say')\n"
+    )
+    broker = cluster.add(free_ports(1)[0], args=["--config", str(tmp_path / "conf")]).start()
+    floods = [(f"floor/{i}", json.dumps({"wet": 1, "say": f"Water {i} {HOSTILE}"})) for i in range(12)]
+    rooms = [("rooms/hall", '{"temperature":20,"battery":2}'), ("rooms/shed", '{"temperature":5}')]
+    publish_all(broker, [*floods, *rooms, ("rooms/shed/availability", "offline")])
+    hall, shed, both = ({"topic": f"rooms/{name}", "field": "temperature"} for name in ("hall", "shed", "+"))
+    save_board(broker, "home", [hall, shed, {"series": [both]}])
+    with Page(broker.url("/#boards/home?wall=1")) as page:
+        page.wait("#wall-troubles .alarm-on:nth-child(12)", HOSTILE)
+        page.wait("#wall-troubles li:has-text('hall')", "Battery: 2 %")
+        page.wait(".tile:nth-child(1)", "Battery: 2 %")
+        page.wait(".tile.stale:nth-child(2)", "offline for")
+        page.wait(".tile.wide:not(.stale)", "shed · offline for")
+        assert page.box(".tiles")["y"] < 450 and page.texts("img") == []
+        page.check()
+        page.go("#charts?topic=rooms/+&field=temperature&topic=floor/3&field=wet")
+        for words in ("Battery: 2 %", "offline for", "Water 3"):
+            page.wait("#chart-troubles", words)
+        assert page.texts("#attention a") == ["12 alarms on", "2 devices in trouble"]
+        page.go("#topic/rooms/shed")
+        page.wait("#topic-troubles li:only-child", "offline for")
+        broker.publish("rooms/shed/availability", "online")
+        page.wait("#attention", "1 device in trouble")
+
+        add_user(broker, "guest", subscribe=["floor/3", "$alarms/leak/floor/3", "$boards/#"])
+        add_user(broker, "anonymous")
+        page.go("#boards/home?wall=1")
+        page.wait("#wall-troubles", "The alarms could not be checked")
+        page.fill("#login-user", "guest")
+        page.fill("#login-secret", "guest-secret")
+        page("await page.keyboard.press('Enter')")
+        page.wait("#wall-troubles li:only-child", "Water 3")
+
+
+def test_a_partial_look_is_not_all_right(broker):
+    """Broken if the overview reassures its reader although the oldest will, which it has not read, says "offline"."""
+    for first in range(0, 5001, 500):
+        publish_all(broker, [(f"d{i}/LWT", "Online" if i else "Offline") for i in range(first, first + 500)])
+    with Page(broker.url("/")) as page:
+        page.wait("#unchecked", "has left out 500 topics", timeout=60)
+        page.wait("#verdict", "Not everything could be checked")
+
+
+def test_the_tabs_follow_the_contents(broker):
+    """Broken if a family gets a programmer's tabs or the reverse, or if a view without a tab cannot be reached."""
+
+    def expect(*tabs):
+        wait_for(lambda: page.texts("#tabs a") == ["Overview", *tabs], 60, f"the tabs {tabs}")
+
+    assert broker.http("POST", "/groups/mail?topic=jobs", b"").status < 300
+    broker.publish("jobs", '{"size":3}')
+    with Page(broker.url("/#history"), **PHONE) as page:
+        expect("Topics", "Work groups", "History")
+        assert broker.http("DELETE", "/groups/mail").status < 300
+        publish_lines(broker, [announcement("Freezer", "Temperature", "sensor", "freezer")])
+        save_board(broker, "home", [])
+        page.go("/")
+        expect("Boards", "Devices", "Alarms", "Charts")
+        page.click("#more-views summary")
+        assert page.texts("#more-views a") == ["Topics", "Work groups", "History", "Clients", "Users", "System"]
+        page.check()
+        page.click("#more-views >> text=System")
+        page.wait("#tabs [aria-current]", "System")
