@@ -1,6 +1,7 @@
 /* `hearsay rename`: lets a topic or a field begin with the past of another one. */
 #include "base/check.h"
 #include "cli/correction.h"
+#include "cli/history/uses.h"
 #include "cli/print/view.h"
 #include "codec/http_url.h"
 #include "history/series/renames.h"
@@ -17,6 +18,7 @@ static const struct option_row rows[] = {
      "use the readings of OLD up to this time [the first reading of NEW, or now]"},
     {"factor", OPTION_PATH, NULL, "NUMBER",
      "multiply the readings of OLD, as by 1000 from kWh to Wh"},
+    {"move", OPTION_FLAG, NULL, "", "also move shared alarms, other sections, boards and names"},
     {"list", OPTION_FLAG, NULL, "", "list the renames"},
     {"undo", OPTION_FLAG, NULL, "", "undo the rename of OLD"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
@@ -26,10 +28,10 @@ static const struct command_line usage = {
     .operands     = "[OLD [NEW]]",
     .about        = "Shows the history of OLD as the earlier history of NEW, in charts, 'hearsay\n"
                     "history' and InfluxQL, on all brokers. Both names are topics, or both are\n"
-                    "TOPIC#FIELD. No data is moved, and messages keep their topics. Requires the\n"
-                    "admin role.",
+                    "TOPIC#FIELD. No data is moved, and messages keep their topics. Lists the\n"
+                    "alarms, other sections and boards that still use OLD. Requires the admin role.",
     .operands_max = 2,
-    .examples     = "  hearsay rename zigbee/hall zigbee/hall-2\n"
+    .examples     = "  hearsay rename zigbee/hall zigbee/hall-2 --move\n"
                     "  hearsay rename 'tele/plug/SENSOR#ENERGY.Power' 'shelly/plug#apower'\n"
                     "  hearsay rename --list\n"
                     "  hearsay rename --undo zigbee/hall\n",
@@ -105,6 +107,23 @@ send_rename(struct hearsay *h, const struct options *o, const char *at, const ch
     return status;
 }
 
+/* Returns the JSON of the rename if it exists, as when a user repeats the command with --move. */
+static struct str
+find_rename(struct hearsay *h, const struct options *o)
+{
+    struct view       v;
+    struct json_value item;
+    const char       *body;
+    size_t            bytes;
+    if (hearsay_call(h, "GET", "/renames", &body, &bytes) != HEARSAY_OK ||
+        !view_open(&v, str_of(body)))
+        return STR("");
+    for (struct str rest = view_items(view_get(&v, "renames")); view_next(&rest, &item);)
+        if (view_open(&v, item.raw) && view_has_text(&v, "from", str_of(o->operand[0])))
+            return view_has_text(&v, "to", str_of(o->operand[1])) ? item.raw : STR("");
+    return STR("");
+}
+
 static int
 run_request(struct hearsay *h, const struct options *o, const char *at)
 {
@@ -114,6 +133,13 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
     size_t      bytes;
     /* Without statistics, the broker reads its whole log. */
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
+    const struct str made = options_flag(o, "move") ? find_rename(h, o) : STR("");
+    if (made.n > 0) {
+        if (options_flag(o, "json"))
+            printf("%.*s\n", STR_ARG(made));
+        cli_sayf(o, "the rename exists already, and stays as it is\n");
+        return EXIT_OK;
+    }
     enum hearsay_status status =
         o->operand_count == 0 ? hearsay_call(h, "GET", "/renames", &body, &bytes)
         : o->operand_count == 1
@@ -146,7 +172,7 @@ cli_rename(int argc, char **argv)
     const char *given = options_text(&o, "at"), *factor = options_text(&o, "factor");
     if (options_flag(&o, "list") != (o.operand_count == 0) ||
         options_flag(&o, "undo") != (o.operand_count == 1) ||
-        ((given || factor) && o.operand_count < 2)) {
+        ((given || factor || options_flag(&o, "move")) && o.operand_count < 2)) {
         cli_sayf(&o, "give OLD NEW, or --undo OLD, or --list\n");
         return EXIT_USAGE;
     }
@@ -160,6 +186,8 @@ cli_rename(int argc, char **argv)
     }
     struct hearsay *h = cli_open(&o, NAME);
     code              = h ? run_request(h, &o, given ? at : NULL) : EXIT_USAGE;
+    if (code == EXIT_OK && o.operand_count == 2)
+        code = uses_report(h, &o, str_of(o.operand[0]), str_of(o.operand[1]));
     hearsay_close(h);
     return code;
 }
