@@ -1,8 +1,9 @@
 // The dialog that adds or changes an alarm. What it saves is always the form "All options". The few controls above that
 // form only fill it in, and follow it for as long as it describes a simple rule (alarm_rule.js).
 
+import {NO_DATA_WAITS} from "./alarm_pace.js";
 import {Preview} from "./alarm_preview.js";
-import {optionsOf, ruleOf, STATE_LIMIT, statesOf, waitInWords} from "./alarm_rule.js";
+import {notificationOf, optionsOf, ruleOf, STATE_LIMIT, statesOf, waitInWords} from "./alarm_rule.js";
 import {events, rights} from "./broker.js";
 import {nameOf} from "./chart.js";
 import {meaningOf} from "./directory.js";
@@ -10,7 +11,7 @@ import {findSeries} from "./finder.js";
 import {choose, editPhone, gets, isSelective, listPhones, testerOf} from "./phones.js";
 import {toast} from "./pin.js";
 import {freeName, loadSections, OptionsForm, saveSection, showObstacle} from "./sections.js";
-import {button, findAs, link, make} from "./words.js";
+import {button, findAs, link, make, setText} from "./words.js";
 
 /**
  * @typedef {import("./alarm_rule.js").Rule} Rule
@@ -21,12 +22,14 @@ import {button, findAs, link, make} from "./words.js";
 const WAITS = ["", "1m", "5m", "10m", "30m", "1h", "6h"];
 const SILENCES = ["10m", "30m", "1h", "2h", "6h", "1d", "2d"];
 const CHOICES_MAX = 8;
+/** A cluster refuses these options while a member runs 0.4.0. */
+const WITHOUT_NEW_OPTIONS = {"no-data": "", device: [], title: "", link: ""};
 
 const part = (/** @type {string} */ id) => findAs(`alarm-${id}`, HTMLElement);
 const [search, limit, release, name] = ["search", "limit", "release", "name"].map(id =>
   findAs(`alarm-${id}`, HTMLInputElement),
 );
-const [kind, wait] = ["kind", "wait"].map(id => findAs(`alarm-${id}`, HTMLSelectElement));
+const [kind, wait, noData] = ["kind", "wait", "no-data"].map(id => findAs(`alarm-${id}`, HTMLSelectElement));
 const dialog = findAs("alarm", HTMLDialogElement);
 const details = findAs("alarm-details", HTMLDetailsElement);
 const save = findAs("alarm-save", HTMLButtonElement);
@@ -38,8 +41,43 @@ let edited;
 let rule;
 /** @type {Preview | undefined} */
 let preview;
+/** @type {import("./alarm_pace.js").Advice | undefined} for the value of the preview, once it is known */
+let advice;
+/** @type {string | undefined} the `no-data` that the user has chosen, which wins over the advice */
+let chosenWait;
 /** @type {Map<string, {row: HTMLElement, box: HTMLInputElement}>} by the name of the phone */
 const ticks = new Map();
+
+// ---- a sensor that stops ----
+
+function paintNoData() {
+  const {"no-data": given, device = []} = form.read();
+  const waits = new Set(["", ...NO_DATA_WAITS.map(one => one.text), String(given)]);
+  part("watch").hidden = given === undefined || rule?.kind === "silent";
+  noData.replaceChildren(...[...waits].map(one => new Option(one ? `after ${waitInWords(one)}` : "never", one)));
+  noData.value = String(given);
+  const scope = device.length > 0 ? "The alarm watches the whole device, so any message counts as data." : "";
+  const effect = given ? scope : "You will not be notified if it stops.";
+  setText(part("pace"), advice ? `${advice.reason} ${effect}` : "Finding the sensor’s usual pace…");
+}
+
+function fillNoData() {
+  const next = rule?.kind === "silent" ? "" : (chosenWait ?? advice?.wait ?? "");
+  const isKept = next !== "" && chosenWait !== undefined && form.read()["no-data"];
+  form.change({"no-data": next, ...(!isKept && {device: (next && advice?.device) || []})});
+  paintNoData();
+}
+
+/** @param {Preview} asked */
+async function awaitAdvice(asked) {
+  advice = undefined;
+  noData.disabled = true;
+  const answer = await asked.advice;
+  if (asked !== preview) return;
+  advice = answer;
+  noData.disabled = false;
+  fillNoData();
+}
 
 // ---- the rule ----
 
@@ -72,16 +110,29 @@ function paintRule() {
     if (input !== document.activeElement) input.value = Number.isNaN(number) ? "" : String(number);
   }
   if (isOther) part("preview").append(preview.element);
+  if (isOther) awaitAdvice(preview);
   preview.show(rule);
+  paintNoData();
+}
+
+/**
+ * Fills in the texts of the notification, except for those that the user has written.
+ * @param {Rule} next
+ */
+function fillNotification(next) {
+  const given = form.read();
+  const generated = ["", ...Object.values(rule ? notificationOf(rule) : {})];
+  const texts = Object.entries(notificationOf(next)).filter(([option]) => generated.includes(given[option]));
+  form.change(Object.fromEntries(texts));
 }
 
 /** @param {Rule} next */
 function setRule(next) {
-  const {message, ...options} = optionsOf(next);
-  const isOwnMessage = ![rule ? optionsOf(rule).message : "", ""].includes(form.read().message);
-  form.change(isOwnMessage ? options : {...options, message});
+  fillNotification(next);
+  form.change(optionsOf(next));
   rule = next;
   paintRule();
+  fillNoData();
 }
 
 function readControls() {
@@ -93,14 +144,19 @@ function readControls() {
   setRule({...rule, ...numbers, kind: next, wait: !isOtherWait ? wait.value : next === "silent" ? "2h" : ""});
 }
 
-function readOptions() {
+/** @param {string} [changed] the option that the user has typed into */
+function readOptions(changed = "") {
   const options = form.read();
+  const next = ruleOf(options);
+  if (["no-data", "device"].includes(changed)) chosenWait = String(options["no-data"]);
+  if (next && ["topic", "when", "silent", "field"].includes(changed)) fillNotification(next);
   const isUnfinished = !options.when && !options.silent; // the options then do not name the field
-  if (!isUnfinished) rule = ruleOf(options);
+  if (!isUnfinished) rule = next;
   else if (rule)
     rule = String(options.topic) === rule.topic && rule.kind !== "silent" ? {...rule, limit: NaN} : undefined;
   limit.required = false;
   paintRule();
+  if (changed === "silent") fillNoData();
 }
 
 // ---- choosing a value ----
@@ -164,6 +220,7 @@ async function open(section) {
   edited = section;
   rule = undefined;
   form.reset(section?.options ?? {});
+  chosenWait = section?.options.when ? String(section.options["no-data"] ?? "") : undefined;
   readOptions();
   details.open = section !== undefined && !rule;
   name.value = section?.name ?? "";
@@ -202,23 +259,35 @@ export function offerAlarm(element, sources) {
 
 /** The phones come first, since the alarm may fire as soon as it is saved. */
 async function saveAll() {
+  if (chosenWait === undefined && rule?.kind !== "silent") await preview?.advice;
+  if (!dialog.open) return;
   const section = {kind: "alarm", name: name.value.trim(), options: form.read(), version: edited?.version};
   if (rule && (rule.kind === "above" ? rule.release > rule.limit : rule.release < rule.limit))
     throw new Error(`“${part("release-label").textContent}” must not be ${rule.kind} the limit.`);
   await loadSections();
-  await saveSection(section, true);
+  let remark = "";
+  await saveSection(section, true).catch(problem => {
+    if (problem.code !== "older_broker" || edited?.options["no-data"]) throw problem;
+    if (section.options["no-data"]) remark = "It will not fire without data: upgrade all brokers, and then change it. ";
+    Object.assign(section.options, WITHOUT_NEW_OPTIONS);
+    return saveSection(section, true);
+  });
   for (const phone of listPhones().filter(isSelective))
     await choose(phone, section.name, ticks.get(phone.name)?.box.checked ?? gets(phone, section.name));
   await saveSection(section);
   dialog.close();
   toast(
-    `Saved the alarm “${section.name}”. `,
+    `Saved the alarm “${section.name}”. ${remark}`,
     ...(document.body.dataset.view === "alarms" ? [] : [link("#alarms", "Show all alarms")]),
   );
 }
 
 part("controls").addEventListener("input", readControls);
-part("options").addEventListener("input", readOptions);
+part("options").addEventListener("input", event => readOptions(/** @type {HTMLInputElement} */ (event.target).name));
+noData.addEventListener("change", () => {
+  chosenWait = noData.value;
+  fillNoData();
+});
 part("add-phone").addEventListener("click", () => editPhone().catch(complain));
 part("own").addEventListener("click", () => {
   setChoosing(false);

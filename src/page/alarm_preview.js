@@ -1,5 +1,6 @@
 // The chart of the last week in the dialog of an alarm, with the limit, and the times at which the alarm would have been on.
 
+import {advise} from "./alarm_pace.js";
 import {replay, statesOf} from "./alarm_rule.js";
 import {askJson, inPath} from "./broker.js";
 import {isFilter} from "./catalog.js";
@@ -32,9 +33,9 @@ export class Preview {
     this.verdict = Object.assign(make("p", "verdict"), {role: "status"});
     /** @type {HTMLElement} */
     this.element = make("div", "", this.chart.element, this.verdict);
-    this.#load()
-      .catch(problem => (this.#problem = problem.message))
-      .then(() => this.#rule && this.show(this.#rule));
+    const loaded = this.#load().catch(problem => (this.#problem = problem.message));
+    loaded.then(() => this.#rule && this.show(this.#rule));
+    this.advice = loaded.then(() => advise(this.source, this.#series ?? []));
   }
 
   async #load() {

@@ -1,7 +1,7 @@
 // A *rule* is an alarm of the simple kind that the web UI offers: one value is above or below a limit, or is silent.
 // This module turns a rule into the options of an [alarm] section and back, and finds when it would have fired.
 
-import {nameOf} from "./chart.js";
+import {hashOfChart, nameOf} from "./chart.js";
 import {meaningOf} from "./directory.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
 import {scaled, statesAtZeroAndOne, withUnit} from "./values.js";
@@ -22,6 +22,8 @@ import {many} from "./words.js";
 
 /** A state is "above" this if its series has 1, and "below" if it has 0. */
 export const STATE_LIMIT = 0.5;
+const TITLE_BYTES_MAX = 200;
+const LINK_BYTES_MAX = 1000;
 const UNITS = [
   {suffix: "d", noun: "day", ms: DAY_MS},
   {suffix: "h", noun: "hour", ms: HOUR_MS},
@@ -91,13 +93,28 @@ function messageOf(rule) {
 }
 
 /**
- * Returns all options that a rule decides. Those that it does not need are "".
+ * Returns the options that make up a notification.
+ * @param {Rule} rule
+ */
+export function notificationOf(rule) {
+  const name = nameOf(rule);
+  const {read} = new TextEncoder().encodeInto(name, new Uint8Array(TITLE_BYTES_MAX));
+  const {href} = new URL(hashOfChart([rule], {since: "1d"}), location.origin + location.pathname);
+  return {
+    title: name.slice(0, read).trim(),
+    link: href.length <= LINK_BYTES_MAX ? href : "",
+    message: rule.kind === "silent" || !Number.isNaN(rule.limit) ? messageOf(rule) : "",
+  };
+}
+
+/**
+ * Returns the options of a rule's condition. Those that it does not need are "".
  * @param {Rule} rule
  * @returns {Options}
  */
 export function optionsOf(rule) {
-  const none = {topic: [rule.topic], when: "", until: "", for: "", silent: "", field: "", message: ""};
-  if (rule.kind === "silent") return {...none, silent: rule.wait, field: rule.field, message: messageOf(rule)};
+  const none = {topic: [rule.topic], when: "", until: "", for: "", silent: "", field: ""};
+  if (rule.kind === "silent") return {...none, silent: rule.wait, field: rule.field};
   if (Number.isNaN(rule.limit)) return {...none, for: rule.wait};
   const [beyond, within] = rule.kind === "above" ? "><" : "<>";
   const until = Number.isNaN(rule.release) ? "" : `${expressionOf(rule)} ${within} ${rule.release}`;
@@ -106,7 +123,6 @@ export function optionsOf(rule) {
     when: `${expressionOf(rule)} ${beyond} ${rule.limit}`,
     until,
     for: rule.wait,
-    message: messageOf(rule),
   };
 }
 

@@ -2,12 +2,16 @@
 // so other users see the alarms that have had a state for one of their topics.
 
 import {addAlarm, editAlarm} from "./alarm_form.js";
-import {ruleInWords, ruleOf} from "./alarm_rule.js";
+import {QUIET_MS_MAX} from "./alarm_pace.js";
+import {ruleInWords, ruleOf, waitInWords} from "./alarm_rule.js";
 import {readAlarms, readPast, STATES} from "./alarm_states.js";
 import {askJson, events, mayList, rights} from "./broker.js";
+import {fits, isFilter} from "./catalog.js";
 import {hashOfChart} from "./chart.js";
 import {cluster} from "./cluster.js";
 import {connectorsOf, isFailing} from "./connectors.js";
+import {conditionOf} from "./devices.js";
+import {deviceAt, devices} from "./directory.js";
 import {editPhone, gets, listPhones, testerOf} from "./phones.js";
 import {toast} from "./pin.js";
 import {DAY_MS} from "./ranges.js";
@@ -60,6 +64,8 @@ let cards = new Map();
 let phoneRows = new Map();
 /** @type {AbortController | undefined} */
 let run;
+/** @type {import("./alarm_rule.js").Source[]} the values whose devices are offline or silent */
+let absentValues = [];
 
 const minuteOf = (/** @type {number | string} */ time) => dateAndTime(time).slice(0, -3);
 
@@ -88,6 +94,47 @@ function editButtons(section, edit) {
 }
 
 /**
+ * Returns a sentence for each device of an alarm that is offline or silent.
+ * @param {Section} section
+ */
+function describeAbsences({options}) {
+  const field = ruleOf(options)?.field ?? "";
+  const sourcesAt = (/** @type {string} */ topic) =>
+    isFilter(topic)
+      ? absentValues.filter(one => fits(topic, one.topic) && (!field || one.field === field))
+      : {topic, field};
+  const others = [...`${options.when}`.matchAll(/_of\s*\(\s*'((?:[^']|'')+)'/gi)].map(match =>
+    match[1].replaceAll("''", "'"),
+  );
+  const sentences = [options.topic ?? [], others]
+    .flat()
+    .flatMap(sourcesAt)
+    .flatMap(source => {
+      const {absence} = conditionOf(source);
+      return absence ? `${deviceAt(source.topic)?.name ?? source.topic} has been ${absence}.` : [];
+    });
+  return [...new Set(sentences)];
+}
+
+/**
+ * Returns a verdict if an alarm that has had values gets none at present.
+ * @param {Section | undefined} section
+ * @param {any} report
+ * @returns {Verdict | undefined}
+ */
+function judgeSupply(section, {no_value_since: since, topics_without_value: lacking, watched_topics: watched} = {}) {
+  const absences = section ? describeAbsences(section) : [];
+  const isOverdue = !section?.options["no-data"] && now() - Date.parse(since) > QUIET_MS_MAX;
+  if (absences.length === 0 && !lacking && !isOverdue) return undefined;
+  const sentences = [
+    ...absences.slice(0, STATES_SHOWN),
+    since && `No value ${watched > 1 ? "from one of its topics " : ""}since ${minuteOf(since)}.`,
+  ];
+  const word = absences.some(one => one.includes(" has been offline")) ? "Offline" : "No data";
+  return {word, tone: "warn", detail: sentences.filter(Boolean).join(" ")};
+}
+
+/**
  * An alarm that cannot fire must never look like one that has nothing to report.
  * @param {Section | undefined} section
  * @param {any} report
@@ -108,13 +155,13 @@ function judgeIdle(section, report) {
       tone: "warn",
       detail: "No message has contained the value that it watches. Check the field name.",
     };
-  return {word: report ? "OK" : "Off", tone: report ? "ok" : "", detail: ""};
+  return judgeSupply(section, report) ?? {word: report ? "OK" : "Off", tone: report ? "ok" : "", detail: ""};
 }
 
 /** @param {Section | undefined} section */
 function describeRule(section) {
   if (!section) return [];
-  const {topic, when, silent} = section.options;
+  const {topic, when, silent, "no-data": noData} = section.options;
   const rule = ruleOf(section.options);
   const condition = silent ? `silent = ${silent}` : `${when}`;
   const words = rule
@@ -123,6 +170,7 @@ function describeRule(section) {
   const phones = listPhones().filter(phone => gets(phone, section.name));
   const remark = [
     phones.length > 0 ? `Notifies ${phones.map(phone => `“${phone.name}”`).join(", ")}.` : "No phone is notified.",
+    when && (noData ? `Also fires after ${waitInWords(String(noData))} without data.` : "Does not fire if data stops."),
     section.source === "file" && "This alarm is set in the configuration file.",
   ];
   return [make("p", "", words), make("p", "note", remark.filter(Boolean).join(" "))];
@@ -304,6 +352,7 @@ async function look(signal) {
       muted.filter(one => one.alarm === card.name),
     );
   const isBlocked = showObstacle(part("obstacle"));
+  absentValues = devices.flatMap(device => device.values).filter(value => conditionOf(value).absence);
   cards = new Map(names.map(name => [name, cards.get(name) ?? new Card(name)]));
   cards.forEach(paint);
   arrange(

@@ -101,7 +101,7 @@ def test_the_alarm_of_a_freezer_reaches_a_phone(playwright, cluster, monkeypatch
         wait_for(lambda: len(notifications()) == 2, 30, "the notification")
         assert [(one["title"], one["message"]) for one in notifications()] == [
             ("test", "This is a test from Hearsay."),
-            ("freezer", sentence),
+            (f"{NAME} › Temperature", sentence),
         ]
         assert {
             "when": "value('t') * 0.1 > -12",

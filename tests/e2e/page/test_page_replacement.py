@@ -1,0 +1,115 @@
+"""An alarm whose sensor stops or is replaced (docs/operation/PAGE.md), in a browser."""
+
+import json
+import time
+
+import pytest
+
+from support import charts, releases
+from support.browser_page import Page, sign_in
+from support.cluster import free_ports
+from support.house import HOSTILE, RETAIN, add_user, publish_all, save_board
+
+SHARING = ["--shared-sections", "yes"]
+
+
+def options_of(broker, alarm):
+    return broker.http("GET", f"/sections/alarm/{alarm}").json()
+
+
+def add_frost_alarm(page, pace):
+    page.click("#chart-alarm")
+    page.click("#alarm-obstacle button")
+    sign_in(page, "ada")
+    page("await page.selectOption('#alarm-kind', 'below')")
+    page.fill("#alarm-limit", "1")
+    page.fill("#alarm-name", "frost")
+    page.wait("#alarm-pace", pace)
+
+
+@pytest.mark.long
+def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
+    """Broken if a new alarm misses a dead sensor, looks all right without values, or stays with the old sensor."""
+    (tmp_path / "a.conf").write_text('[alarm "local"]\ntopic = shed/old\nsilent = 1h\n')
+    [broker] = cluster.make(1, args=[*SHARING, "--statistics", "1y", "--config", str(tmp_path / "a.conf")])
+    add_user(broker, "ada", role="admin")
+    rows = "".join(f"{charts.iso(time.time() - 600 * i)},{4 + i % 3}\n" for i in range(1, 50))
+    charts.import_text(broker, "time,shed/old#temperature\n" + rows)
+    publish_all(broker, [("shed/old", '{"temperature":4,"battery":80}'), ("new one", '{"temp":-6,"humidity":50}')])
+    broker.publish("$names/shed/old", json.dumps({"name": HOSTILE}), headers=RETAIN)
+    save_board(broker, "home", [{"topic": "shed/old", "field": field} for field in ("temperature", "battery")])
+
+    with Page(broker.url("/#charts?topic=shed/old&field=temperature")) as page:
+        add_frost_alarm(page, "reports about every 10 min")
+        page.check()
+        page.click("#alarm-save")
+        page.click("#toast a")
+        assert {
+            "no-data": "30m",
+            "title": f"{HOSTILE} › Temperature",
+            "link": broker.url("/#charts?topic=shed/old&field=temperature&since=1d"),
+        }.items() <= options_of(broker, "frost").items()
+        page.wait(".alarm:has-text('30 minutes without data') .badge", "OK")
+        broker.publish("shed/old", '{"temperature":"nan","battery":80}')
+        page.wait(".alarm:has-text('No value since') .badge", "No data")
+        broker.publish("shed/old/availability", "offline", headers=RETAIN)
+        page.wait(".alarm:has-text('frost') .badge", "Offline", timeout=60)
+        page.check()
+
+        page.go("#device/shed/old")
+        page.click("#device-replace")
+        page("await page.selectOption('#replace-device', {label: 'new one'})")
+        page.wait("#replace-moving", "The alarm “frost”")
+        assert page.texts("#replace-staying li") == [
+            "The alarm “local”: change it in the configuration file.",
+            "A tile on the board “home”: no value of the new device fits it.",
+        ]
+        page.check()
+        page.click("#replace-go")
+        page.wait("#toast", "“local” did not move")
+        page.go("#boards")
+        page.wait(".tile.trouble", "-6")
+        assert page.texts("img") == []
+    assert options_of(broker, "frost")["link"].endswith("topic=new%20one&field=temp&since=1d")
+    assert len(broker.http("GET", "/series/new%20one?field=temp&step=10m").json()["series"][0]["points"]) >= 49
+    [name] = broker.http("GET", "/retained/$names/%23").json()["messages"]
+    assert (name["topic"], json.loads(name["body"])["name"]) == ("$names/new one", HOSTILE)
+
+
+@pytest.mark.long
+def test_the_wait_follows_the_pace(broker):
+    """Broken if an outage lengthens the wait, or a nightly pause or a sensor that reports only changes raises false alarms."""
+    cases = [  # the pauses in minutes
+        ([5] * 50 + [900, 5, 700], "30m", []),
+        (([5] * 50 + [600]) * 7, "1d", []),
+        ([60] * 9, "3h", []),
+        ([2, 90, 4, 600, 8, 30, 200], "2d", ["t"]),
+        ([5], "2d", ["t"]),
+    ]
+    weeks = [[{"time": charts.iso(60 * sum(pauses[:i]))} for i in range(len(pauses) + 1)] for pauses, *_ in cases]
+    with Page(broker.url("/#alarms")) as page:
+        found = page(
+            f"""return page.evaluate(async weeks => {{
+            const {{advise}} = await import('/page/alarm_pace.js');
+            return Promise.all(weeks.map(points => advise({{topic: 't', field: ''}}, [{{points}}])));
+        }}, {json.dumps(weeks)})"""
+        )
+    assert [(one["wait"], one["device"]) for one in found] == [case[1:] for case in cases]
+
+
+@pytest.mark.long
+def test_the_dialog_works_beside_an_older_member(cluster):
+    """Broken if the options that 0.4.0 lacks keep an alarm from being saved, or are left out in silence."""
+    ports = free_ports(2)
+    cluster.write_peers(ports)
+    broker = cluster.add(ports[0], args=SHARING).start()
+    older = cluster.add(ports[1], args=SHARING, program=releases.build("08899128")).start()
+    cluster.wait_linked()
+    add_user(broker, "ada", role="admin")
+    broker.publish("shed", "4")
+    with Page(broker.url("/#charts?topic=shed")) as page:
+        add_frost_alarm(page, "watches the whole device")
+        page.click("#alarm-save")
+        page.wait("#toast", "upgrade all brokers")
+    assert set(options_of(broker, "frost")) == {"topic", "when", "message"}
+    assert "too old to search" in broker.cli("rename", "shed", "hut", "--port", str(older.port)).stderr
