@@ -169,6 +169,8 @@ put_statistics(const struct view *all)
         put("; a limit has kept out %.*s readings (see the log)", view_get(&sums, "refused"));
     if (view_get(&sums, "readings_days"))
         put("; single readings will last %.*s days", view_get(&sums, "readings_days"));
+    if (view_get(&sums, "readings_topics"))
+        put(" in %.*s", view_get(&sums, "readings_topics"));
     if (view_get(&sums, "warning"))
         put("\n             warning: %.*s", view_get(&sums, "warning"));
     printf("\n");

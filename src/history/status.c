@@ -33,6 +33,8 @@ history_render_status(const struct server *s, struct buf *out)
     render_count(out, "hole_messages", r.status.hole_messages);
     render_count(out, "readings_bytes", r.status.block_bytes);
     render_count(out, "readings_days", r.status.readings_days);
+    if (r.status.readings_topics[0] != '\0')
+        render_string(out, "readings_topics", str_of(r.status.readings_topics));
     render_count(out, "damaged_blocks", r.status.damaged_blocks);
     render(out, STR("}"));
 }

@@ -41,7 +41,7 @@ async function lookAtClients(signal) {
 function describeStatistics(statistics) {
   return [
     `The statistics keep ${count(statistics.series)} series in ${bytes(statistics.bytes)} of the used space.`,
-    statistics.readings_days !== undefined && `Individual readings will be kept for ${many(statistics.readings_days, "day")}.`,
+    statistics.readings_days !== undefined && `Individual readings will be kept for ${many(statistics.readings_days, "day")}${statistics.readings_topics ? ` in ${statistics.readings_topics}` : ""}.`,
     statistics.hole_messages && `The readings of ${many(statistics.hole_messages, "message")} are still to be fetched.`,
     statistics.damaged_blocks && `The broker has found ${many(statistics.damaged_blocks, "damaged block")} of readings.`,
     statistics.problem && `The statistics are paused: ${statistics.problem}`,

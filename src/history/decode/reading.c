@@ -6,6 +6,7 @@
 #include "base/when.h"
 #include "codec/json.h"
 #include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
 #include "core/types/types_statistics.h"
 #include "history/decode/line_protocol.h"
 
@@ -235,6 +236,19 @@ reading_clock_offset(const struct entry *e, const struct reading_rule *rule, int
 
 /* ---- rules ---- */
 
+/* A rule without durations matters only if it takes topics from an earlier one that has some. */
+static void
+note_durations(struct reading_rules *all, const struct reading_rule *rule)
+{
+    const int64_t part[] = {all->durations, (int64_t)hash64(rule->filter), rule->keep_ms,
+                            rule->readings_ms};
+    for (const struct reading_rule *r = all->at; r <= rule; r++)
+        if (r->keep_ms + r->readings_ms > 0 && filter_overlaps(r->filter, rule->filter))
+            all->durations =
+                1 + (int64_t)(hash64((struct str){(const uint8_t *)part, sizeof part}) % FAR_MS);
+    all->longest_ms = time_max(all->longest_ms, time_max(rule->keep_ms, rule->readings_ms));
+}
+
 struct reading_rules *
 reading_rules_new(const struct topic_rule *rules, uint32_t count)
 {
@@ -256,6 +270,9 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         to->is_counted                = topic_rule_has_statistics(from);
         to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
         to->stale_after_ms            = from->stale_after_s * INT64_C(1000);
+        to->keep_ms                   = from->statistics_s * INT64_C(1000);
+        to->readings_ms               = from->readings_s * INT64_C(1000);
+        note_durations(all, to);
         if (zone[all->count]) {
             to->zone = memcpy(zones, zone[all->count], zone_bytes(zone[all->count]));
             zones += zone_bytes(to->zone);

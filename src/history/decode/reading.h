@@ -53,11 +53,15 @@ struct reading_rule {
     int64_t stale_after_ms;  /* a value holds for at most this long; 0: until the next reading */
 
     struct str counter; /* declares the kinds of its counters (core/types/types_counter.h) */
+
+    int64_t keep_ms, readings_ms; /* shorter than those of the broker; 0: the section has none */
 };
 
 /* An immutable blob. */
 struct reading_rules {
-    uint64_t            version; /* a hash of the rules' filters and `is_counted` */
+    uint64_t            version;    /* a hash of the rules' filters and `is_counted` */
+    int64_t             durations;  /* a hash of the rules that decide durations; 0: none does */
+    int64_t             longest_ms; /* of these durations */
     uint32_t            count;
     struct reading_rule at[];
 };

@@ -34,7 +34,7 @@ planner_claim(struct planner *p, struct str topic, int64_t id)
 {
     struct claim *claim = mem_new(sizeof *claim + topic.n);
     uint8_t      *text  = (uint8_t *)(claim + 1);
-    *claim = (struct claim){str_copy(&text, topic), id, SPAN_NONE, SPAN_NONE, -FAR_MS, 0};
+    *claim = (struct claim){str_copy(&text, topic), id, SPAN_NONE, SPAN_NONE, -FAR_MS, 0, -FAR_MS};
     map_add(&p->claims, hash64(topic), claim);
     return claim;
 }
@@ -69,7 +69,7 @@ was_counted(const struct planner *p, const struct claim *claim, const struct ent
 enum sample_verdict
 planner_judge(const struct planner *p, const struct claim *claim, const struct entry *e, int64_t ms)
 {
-    if (!claim || ms < p->kept_from_ms)
+    if (!claim || ms < claim->kept_from_ms)
         return SAMPLE_UNKEPT;
     if (!was_counted(p, claim, e, ms))
         return SAMPLE_UNCOUNTED;

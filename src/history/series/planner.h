@@ -21,6 +21,7 @@ struct claim {
     struct span missing;          /* the query needs samples of these times that the blocks lack */
     int64_t     samples_until_ms; /* a point from this time on replaces nothing that was given */
     size_t      rank;             /* in the order in which each period is read */
+    int64_t     kept_from_ms;     /* earlier readings are left to the log */
 };
 
 /* From this topic of this period on, the query has seen the messages below the lsn. */
@@ -49,8 +50,8 @@ struct planner {
 
     /* The state of the statistics when the query began. */
     struct vector cursor;
-    struct ids    decoded; /* may reach beyond the cursor, with readings from the peers */
-    int64_t       kept_from_ms;
+    struct ids    decoded;        /* may reach beyond the cursor, with readings from the peers */
+    int64_t       kept_from_ms;   /* the latest of all claims */
     struct span   dropped;        /* the query's times whose rows are gone for lack of room */
     struct span   gaps;           /* in these times, the log may have more than the blocks */
     bool          lacks_texts;    /* those of the messages that are not decoded yet */

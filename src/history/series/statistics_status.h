@@ -8,22 +8,29 @@
 /* Those of struct statistics_settings. */
 struct statistics_limits {
     int64_t keep_ms, bytes_max, readings_ms;
+    int64_t durations; /* of struct reading_rules */
 };
 
 static inline bool
 statistics_limits_are_equal(struct statistics_limits a, struct statistics_limits b)
 {
-    return a.keep_ms == b.keep_ms && a.bytes_max == b.bytes_max && a.readings_ms == b.readings_ms;
+    return a.keep_ms == b.keep_ms && a.bytes_max == b.bytes_max && a.readings_ms == b.readings_ms &&
+           a.durations == b.durations;
 }
+
+enum { OWNER_TEXT_BYTES = 128 };
 
 enum readings_room {
     ROOM_ENOUGH,
     ROOM_SHORT, /* the file can grow for less than a day, so old readings go before their time */
-    ROOM_NONE,  /* the rows fill the file, so even new readings go */
+    ROOM_NONE,  /* rows fill the share of some owner, so even its new readings go */
 };
 
 struct statistics_status {
     enum readings_room room;
+    /* The filter of the owner that `room` and `readings_days` describe; empty if they hold for all.
+     */
+    char readings_topics[OWNER_TEXT_BYTES];
 
     enum err    failure;      /* OK, or why the statistics pause */
     bool        is_repairing; /* they apply a deletion, or copy the rows of a damaged file */

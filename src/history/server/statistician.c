@@ -53,7 +53,8 @@ statistician_limits(const struct server *s)
     int64_t              usual_ms =
         c->retention == 0 ? READINGS_MS_MAX : time_max((int64_t)c->retention, READINGS_USUAL_MS);
     return (struct statistics_limits){(int64_t)c->statistics, (int64_t)c->statistics_bytes,
-                                      c->readings > 0 ? (int64_t)c->readings : usual_ms};
+                                      c->readings > 0 ? (int64_t)c->readings : usual_ms,
+                                      s->statistician->rules->durations};
 }
 
 static bool

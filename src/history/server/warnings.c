@@ -36,6 +36,9 @@ name_lowered_options(const struct server *s, struct buf *out)
         buf_sayf(out, "%sstatistics-bytes was lowered to ", out->n > 0 ? ", and " : "");
         config_value_text(s->config, config_row_named("statistics-bytes"), out);
     }
+    if (wanted.durations != 0 && wanted.durations != kept.durations)
+        buf_sayf(out, "%sa time for statistics or readings in the [topic] sections has changed",
+                 out->n > 0 ? ", and " : "");
     return out->n > 0;
 }
 
@@ -119,6 +122,11 @@ name_lack_of_room(const struct server *s, struct buf *text)
              status->room == ROOM_NONE
                  ? "no room for single readings, so it keeps only sums, and no texts"
                  : "too little room to keep single readings for as long as the options say");
+    if (status->readings_topics[0] != '\0')
+        buf_sayf(text,
+                 ". The topics '%s' exceed their share, and a [topic] section can give them "
+                 "shorter times for statistics and readings",
+                 status->readings_topics);
 }
 
 void

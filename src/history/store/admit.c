@@ -78,7 +78,7 @@ reserve_texts(struct statistics *st, struct kept_topic *t, const struct offered_
 {
     enum verdict verdict = ADMITTED;
     for (const struct offered_field *f = p->field; f < p->field + p->field_count; f++) {
-        if (f->kind == READING_TEXT && ageing_has_no_room(st))
+        if (f->kind == READING_TEXT && forecast_has_no_room(st, t))
             return NO_ROOM_FOR_TEXTS;
         if (f->kind == READING_TEXT && !kinds_admit(st, t, f->path))
             verdict = TOO_MANY_TEXTS;
@@ -89,12 +89,11 @@ reserve_texts(struct statistics *st, struct kept_topic *t, const struct offered_
 static enum verdict
 admit_point(struct statistics *st, const struct offered_point *p)
 {
-    int64_t ms = time_index(p->time_ns, MS_NS);
-    catalog_make_room(st);
-    struct kept_topic *t = catalog_topic(st, p->topic);
+    int64_t            ms = time_index(p->time_ns, MS_NS);
+    struct kept_topic *t  = catalog_topic(st, p->topic);
     if (!(t ? t->rule : reading_rules_find(st->settings.rules, p->topic)).is_counted)
         return ADMITTED;
-    if (ms < st->state.kept_from_ms)
+    if (ms < trim_kept_from(st, t, p->topic))
         return TOO_OLD;
     if (t && is_bare(st, t, ms))
         return BARE_HOUR;

@@ -1,4 +1,4 @@
-/* ageing.c - closes the hours that have ended, and removes what is too old or has no room.
+/* ageing.c - closes the hours that have ended, and removes what is too old.
  *
  * Only time that has passed removes a row.  As in the log (store/retention/ages.h), that is the
  * time that CLOCK_BOOTTIME has counted, and the downtime between two synchronised clocks, once the
@@ -8,18 +8,12 @@
  * Nor does a slip in the options remove a row: a lowered limit first waits for a day. */
 #include "history/store/keeper.h"
 
-#include "base/trace.h"
-
 #define SETTLING_MS HOUR_MS            /* after a start, in which the clock may still be set */
 #define DOWNTIME_MS_MAX (366 * DAY_MS) /* a wrong time server is more likely than a longer one */
 
 enum {
     JUMP_MS        = 60000, /* a clock with smaller steps runs steadily */
     CLOSE_DELAY_MS = 15000, /* for deferred messages */
-    STEPS_DAYS_MIN = 2,     /* the limit of the file's size spares these days of steps */
-    LEVEL_PARTS    = 64,
-    DROPPED_BYTES  = 4 << 20, /* of blocks in one call */
-    WARNING_MS     = 86400000,
 };
 
 /* ---- the clock ---- */
@@ -73,6 +67,8 @@ follow_clock(struct statistics *st)
     doubt_advance(&state->steps_doubt, ran_ms, step_ms, STEPS_KEPT_MS);
     doubt_advance(&state->hours_doubt, ran_ms, step_ms, state->keep_ms);
     doubt_advance(&state->blocks_doubt, ran_ms, step_ms, state->readings_ms);
+    doubt_advance(&state->sections_doubt, ran_ms, step_ms,
+                  time_max(st->settings.rules->longest_ms, STEPS_KEPT_MS));
     return ran_ms;
 }
 
@@ -91,6 +87,9 @@ reopen_hours(struct statistics *st)
     state->closed_until_ms = tomorrow * DAY_MS;
     state->steps_from_ms =
         time_min(state->steps_from_ms, time_floor(state->aged_ms - STEPS_KEPT_MS, HOUR_MS));
+    OWNERS_EACH(o, st)
+    for (int table = 0; table < ROW_TABLES; table++)
+        o->from_ms[table] = time_min(o->from_ms[table], (tomorrow - 2) * DAY_MS);
 }
 
 /* ---- the limits ---- */
@@ -104,15 +103,32 @@ follow_limit(int64_t *limit, int64_t wanted, bool is_due)
     return rises;
 }
 
+/* The file remembers only a hash of the sections' durations, so it cannot tell which have risen.
+ * After any change, none of them removes anything during the wait. */
+static void
+follow_durations(struct statistics *st, bool is_due)
+{
+    struct saved_state *state = &st->state;
+    if (state->durations == state->wanted.durations || (!is_due && state->wanted.durations != 0))
+        return;
+    if (state->durations != 0) {
+        keeper_widen_hole(st, SPAN_ALL);
+        holes_add_older(st, state->aged_ms);
+    }
+    state->durations = state->wanted.durations;
+    trim_begin(st);
+}
+
 /* Puts the settings into force: higher ones at once, and lower ones after the wait.  Returns true
  * if a limit of the rows has risen. */
 static bool
 follow_limits(struct statistics *st, int64_t ran_ms)
 {
     struct saved_state            *state  = &st->state;
-    const struct statistics_limits wanted = {(int64_t)st->settings.keep_ms,
-                                             (int64_t)st->settings.bytes_max,
-                                             (int64_t)st->settings.readings_ms};
+    const struct statistics_limits wanted = {
+        (int64_t)st->settings.keep_ms, (int64_t)st->settings.bytes_max,
+        (int64_t)st->settings.readings_ms, st->settings.rules->durations};
+    const struct statistics_limits before = keeper_limits(st);
     bool                           is_new = !statistics_limits_are_equal(state->wanted, wanted);
     st->change_count += is_new || state->wait_ms > 0;
     state->wanted  = wanted;
@@ -123,6 +139,9 @@ follow_limits(struct statistics *st, int64_t ran_ms)
     int64_t blocks_from_ms = state->aged_ms - state->readings_ms;
     if (follow_limit(&state->readings_ms, wanted.readings_ms, is_due || state->readings_ms == 0))
         holes_add_older(st, blocks_from_ms);
+    follow_durations(st, is_due);
+    if (!statistics_limits_are_equal(keeper_limits(st), before))
+        st->forecast.hour = 0;
     if (statistics_limits_are_equal(keeper_limits(st), wanted))
         state->wait_ms = 0;
     return has_risen;
@@ -142,6 +161,9 @@ inherit_limits(struct saved_state *state, const struct saved_state *old)
     state->steps_doubt  = old->steps_doubt;
     state->hours_doubt  = old->hours_doubt;
     state->blocks_doubt = old->blocks_doubt;
+
+    state->durations      = old->durations;
+    state->sections_doubt = old->sections_doubt;
 }
 
 static void
@@ -153,6 +175,7 @@ begin_file(struct statistics *st)
     state->kept_from_ms = state->steps_from_ms = -FAR_MS;
     state->keep_ms                             = (int64_t)st->settings.keep_ms;
     state->bytes_max                           = (int64_t)st->settings.bytes_max;
+    state->durations                           = st->settings.rules->durations;
     if (st->damaged && st->damaged->last_state.aged_ms > 0)
         inherit_limits(state, &st->damaged->last_state);
 }
@@ -161,10 +184,15 @@ begin_file(struct statistics *st)
 static void
 admit_older_rows(struct statistics *st, int64_t from_ms)
 {
-    const struct span times = {from_ms, st->state.kept_from_ms};
+    struct span times = {from_ms, st->state.kept_from_ms};
+    OWNERS_EACH(o, st)
+    {
+        times.until       = time_max(times.until, o->from_ms[HOURS]);
+        o->from_ms[HOURS] = -FAR_MS;
+    }
     if (span_is_empty(times))
         return;
-    st->state.kept_from_ms = from_ms;
+    st->state.kept_from_ms = time_min(st->state.kept_from_ms, from_ms);
     keeper_widen_hole(st, times);
     holes_add_older(st, times.until);
 }
@@ -202,10 +230,10 @@ ageing_advance(struct statistics *st)
 }
 
 bool
-ageing_is_overdue(const struct statistics *st, const struct sample *s)
+ageing_is_overdue(const struct statistics *st, const struct kept_topic *t, const struct sample *s)
 {
-    return time_max(s->ms, s->message_ms) <
-           time_floor(st->state.aged_ms - st->state.readings_ms, DAY_MS);
+    int64_t readings_ms = lower_limit(st->state.readings_ms, t->rule.readings_ms);
+    return time_max(s->ms, s->message_ms) < time_floor(st->state.aged_ms - readings_ms, DAY_MS);
 }
 
 /* ---- the work ---- */
@@ -219,6 +247,7 @@ close_next_hour(struct statistics *st)
         return false;
     buffer_flush(st);
     rows_flush(st);
+    trim_begin(st);
     st->tidying.step = NO_KEY; /* begins a round */
     int64_t step     = rows_next_key(st, STEPS, state->closed_until_ms / STEP_MS);
     if (step >= until_ms / STEP_MS) {
@@ -268,154 +297,9 @@ remove_old_rows(struct statistics *st)
     return true;
 }
 
-static int64_t
-find_blocks_limit(const struct statistics *st)
-{
-    int64_t half = (int64_t)(st->settings.disk_bytes / 2);
-    return statistics_is_smaller((uint64_t)half, (uint64_t)st->state.bytes_max)
-               ? half
-               : st->state.bytes_max;
-}
-
-/* The largest topic pays, so that a flood cannot push out the years of the others.  It takes the
- * same from all that are nearly as large, or each block would cost a search through all topics. */
-bool
-ageing_limit_blocks(struct statistics *st)
-{
-    const struct kept_topic *largest = NULL;
-    int64_t                  limit = find_blocks_limit(st), before = st->block_bytes;
-    if (limit == 0 || before <= 0 || st->file_bytes <= limit)
-        return false;
-    buffer_flush(st);
-    keeper_measure(st);
-    TOPICS_EACH (t, st)
-        largest = !largest || t->block_bytes > largest->block_bytes ? t : largest;
-    if (!largest || st->file_bytes <= limit)
-        return false;
-    if (st->now.boot_ms >= st->blocks_warning_at_ms) {
-        tracef(TRACE_WARN,
-               "statistics: the file has reached %s, so the largest topics lose their oldest "
-               "single readings early, "
-               "beginning with '%.*s'. Their sums stay. Give the file more room, or leave topics "
-               "out with statistics = no in a [topic] section",
-               limit == st->state.bytes_max ? "statistics-bytes" : "half of its file system",
-               STR_ARG(largest->name));
-        st->blocks_warning_at_ms = st->now.boot_ms + WARNING_MS;
-    }
-    int64_t level = largest->block_bytes - largest->block_bytes / LEVEL_PARTS - 1;
-    int64_t goal  = st->block_bytes - time_min(st->file_bytes - limit, DROPPED_BYTES);
-    TOPICS_EACH (t, st)
-        while (t->block_bytes > level && st->block_bytes > goal &&
-               blocks_drop_oldest(st, t, time_min(t->block_bytes - level, st->block_bytes - goal)))
-            st->state.cut_until_ms =
-                time_max(st->state.cut_until_ms, (t->first_block_day + 1) * DAY_MS);
-    keeper_measure(st);
-    st->forecast_hour = 0; /* a flood may have begun within this hour */
-    if (st->file_bytes <= limit || st->block_bytes <= 0)
-        ageing_forecast(st);
-    return true;
-}
-
-/* Assumes that each day brings as much as the last one that has readings. */
-void
-ageing_forecast(struct statistics *st)
-{
-    int64_t hour = time_index(st->state.aged_ms, HOUR_MS), day = time_index(hour, HOURS_A_DAY);
-    if (hour == st->forecast_hour && st->day_bytes > 0)
-        return;
-    day = time_max(-FAR_MS / DAY_MS, keeper_number(st, BIND(st, BLOCKS_LAST_DAY, day), day));
-    st->day_bytes     = time_max(keeper_number(st, BIND(st, DAY_BYTES, day - 1), 0),
-                                 keeper_number(st, BIND(st, DAY_BYTES, day), 0));
-    st->forecast_hour = hour;
-}
-
-static int64_t
-estimate_day_of_rows(const struct statistics *st)
-{
-    return (int64_t)st->fields.count * HOURS_A_DAY * ROW_BYTES;
-}
-
-/* Returns for how many days the file can go on growing. */
-static int64_t
-count_days_of_growth(const struct statistics *st)
-{
-    int64_t limit = find_blocks_limit(st), growth = st->day_bytes + estimate_day_of_rows(st);
-    int64_t room = limit > 0 ? time_max(0, limit - st->file_bytes) : FAR_MS;
-    if (st->settings.spare_bytes > 0)
-        room = time_min(room, (int64_t)st->settings.spare_bytes);
-    return room / time_max(1, growth);
-}
-
-static int64_t
-count_wanted_days(const struct statistics *st)
-{
-    return time_min(st->state.readings_ms, st->state.keep_ms) / DAY_MS;
-}
-
-/* Old rows go a day at a time, so a file that has been full keeps a little room. */
-bool
-ageing_has_no_room(const struct statistics *st)
-{
-    int64_t limit    = find_blocks_limit(st);
-    bool    was_full = st->blocks_warning_at_ms > 0 || st->size_warning_at_ms > 0;
-    return limit > 0 && st->row_bytes + (was_full ? estimate_day_of_rows(st) : 0) >= limit;
-}
-
-uint64_t
-ageing_readings_days(const struct statistics *st)
-{
-    int64_t held_days = st->day_bytes > 0 ? st->block_bytes / st->day_bytes : 0;
-    return ageing_has_no_room(st)
-               ? 0
-               : (uint64_t)time_min(count_wanted_days(st), held_days + count_days_of_growth(st));
-}
-
-enum readings_room
-ageing_find_room(const struct statistics *st)
-{
-    if (ageing_has_no_room(st))
-        return ROOM_NONE;
-    bool is_short =
-        count_days_of_growth(st) == 0 && (int64_t)ageing_readings_days(st) < count_wanted_days(st);
-    return is_short ? ROOM_SHORT : ROOM_ENOUGH;
-}
-
-/* Rows go only when no block is left.  The oldest steps go first, because their hours remain. */
-static bool
-keep_size(struct statistics *st)
-{
-    struct saved_state *state = &st->state;
-    if (st->block_bytes > 0 || state->bytes_max == 0 || st->file_bytes <= state->bytes_max)
-        return false;
-    int64_t spared_ms = time_floor(state->closed_until_ms, DAY_MS) - (STEPS_DAYS_MIN - 1) * DAY_MS;
-    int64_t step = rows_next_key(st, STEPS, INT64_MIN), day = rows_next_key(st, HOURS, INT64_MIN);
-    if (step >= spared_ms / STEP_MS && day >= spared_ms / DAY_MS)
-        return false;
-    keeper_commit(st); /* measures the file */
-    if (st->file_bytes <= state->bytes_max)
-        return false;
-    if (step < spared_ms / STEP_MS)
-        state->steps_from_ms = time_floor(step * STEP_MS, DAY_MS) + DAY_MS;
-    else
-        state->kept_from_ms = (day + 1) * DAY_MS;
-    state->steps_from_ms = time_max(state->steps_from_ms, state->kept_from_ms);
-    if (st->now.boot_ms >= st->size_warning_at_ms) {
-        struct buf cause = {0};
-        catalog_name_largest(st, &cause);
-        tracef(TRACE_WARN,
-               "statistics: the file has reached statistics-bytes, so its oldest rows are removed "
-               "early; "
-               "%.*s. Raise that option, or leave topics out with statistics = no in a [topic] "
-               "section",
-               STR_ARG(buf_str(&cause)));
-        buf_fini(&cause);
-        st->size_warning_at_ms = st->now.boot_ms + WARNING_MS;
-    }
-    return true;
-}
-
 bool
 ageing_work(struct statistics *st)
 {
-    return close_next_hour(st) || tidy_remove(st) || remove_old_rows(st) || keep_size(st);
+    return close_next_hour(st) || tidy_remove(st) || remove_old_rows(st) || trim_work(st) ||
+           room_drop_hours(st);
 }

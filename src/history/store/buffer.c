@@ -1,8 +1,8 @@
 /* buffer.c - holds the newest samples of each topic in memory, until they become a fragment.
  *
  * A block with one sample costs 40 bytes and a statement, so samples wait for the next commit, or
- * until the buffer is full.  They wait as varints, which take a tenth of the room of their structs:
- * with 9,000 topics, the buffer still holds a dozen samples of each. */
+ * until the buffer is full.  They wait as varints, which take a tenth of the room of their structs.
+ */
 #include "history/store/keeper.h"
 
 #include "base/mem.h"
@@ -11,7 +11,10 @@
 
 #include <stdlib.h>
 
-enum { BUFFER_BYTES_MAX = 8 << 20, SAMPLE_NUMBERS = 11, SCALE = 1000 };
+/* The room for each series holds 5 minutes of readings that come every 10 s.  A second fragment in
+ * that time would add a third to their bytes. */
+enum { BUFFER_BYTES_MIN = 8 << 20, SERIES_BUFFER_BYTES = 320 };
+enum { SAMPLE_NUMBERS = 11, SCALE = 1000 };
 
 /* A reading begins with one of these forms, or with its enum reading_kind. */
 enum { FORM_SCALED = READING_END + 1, FORM_COUNT };
@@ -262,7 +265,8 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
            struct kept_series *const *series, bool lacks_rows)
 {
     size_t weight = sample_weight(s);
-    if (st->buffer_bytes >= BUFFER_BYTES_MAX)
+    if (st->buffer_bytes >= BUFFER_BYTES_MIN &&
+        st->buffer_bytes >= SERIES_BUFFER_BYTES * st->fields.count)
         buffer_flush(st);
     if (t->waiting && (t->waiting->sample_count == BLOCK_SAMPLES_MAX ||
                        t->waiting->weight + weight > BLOCK_READINGS_MAX))

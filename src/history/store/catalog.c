@@ -3,8 +3,9 @@
  * A program that makes a topic for each request, or a key for each body, would use up the limit of
  * series, and new devices would get none.  Such series are *fleeting*: they have rows on one day
  * only.  And their topics share a *pattern*, in which a '+' stands for each level with a digit.  So
- * at the limit, the pattern with the most fleeting series loses the newest of them, and gets no
- * new ones until the next start.  A series that does not exist is read from the log. */
+ * at the house's limit (owners.h), the pattern with the most fleeting series loses the newest of
+ * them, and gets no new ones until the next start.  A series that does not exist is read from the
+ * log. */
 #include "history/store/keeper.h"
 
 #include "base/mem.h"
@@ -108,6 +109,8 @@ make_topic(struct statistics *st, struct str name, int64_t id)
     uint8_t           *text = (uint8_t *)(t + 1);
     t->name                 = str_copy(&text, name);
     t->first_block_day      = -FAR_MS / DAY_MS;
+    t->owner                = owners_admit(st, name);
+    t->owner->count[OWNED_TOPICS]++;
     if (st->settings.rules)
         t->rule = reading_rules_find(st->settings.rules, name);
     init_series(st, &t->messages, t, id);
@@ -127,6 +130,7 @@ make_series(struct statistics *st, struct kept_topic *t, struct str field, int64
         last = last->next;
     last->next = s;
     t->field_count++;
+    t->owner->count[OWNED_SERIES]++;
     init_series(st, s, t, id);
     map_add(&st->fields, hash_field(t, field), s);
     return s;
@@ -137,6 +141,7 @@ free_topic(struct statistics *st, struct kept_topic *t)
 {
     buffer_drop(st, t->waiting);
     kinds_free(st, t);
+    t->owner->count[OWNED_TOPICS]--;
     for (struct kept_series *s = t->messages.next, *next; s; s = next) {
         next = s->next;
         mem_free(s);
@@ -156,6 +161,7 @@ catalog_clear(struct statistics *st)
         free_topic(st, t);
     }
     st->last_topic = NULL;
+    owners_clear(st);
     families_forget(st);
     field_types_forget(st);
     map_fini(&st->topics);
@@ -268,7 +274,7 @@ forget_series(struct statistics *st, struct kept_series *s)
 static void
 remove_topic(struct statistics *st, struct kept_topic *t)
 {
-    rows_drop_series(st, &t->messages);
+    rows_drop_series(st, &t->messages, FAR_MS);
     while (blocks_drop_oldest(st, t, INT64_MAX / 2))
         continue;
     keeper_change(st, BIND(st, SIZE_DROP, t->messages.id));
@@ -294,6 +300,7 @@ catalog_remove(struct statistics *st, series_test *is_gone, void *ctx)
             }
             *link = s->next;
             t->field_count--;
+            t->owner->count[OWNED_SERIES]--;
             forget_series(st, s);
             map_remove(&st->fields, hash_field(t, s->field), s);
             mem_free(s);
@@ -419,7 +426,7 @@ evict_if_newest(struct statistics *st, struct kept_series *s, void *ctx)
     const struct crowd *crowd = ctx;
     if (s->id < crowd->evicted_from || !is_in_crowd(s, crowd))
         return false;
-    rows_drop_series(st, s);
+    rows_drop_series(st, s, FAR_MS);
     mark_partial(st, s->topic);
     return true;
 }
@@ -450,36 +457,6 @@ evict_newest(struct statistics *st, struct crowd *crowd)
     "Leave topics out with statistics = no in a [topic] section, and remove their series with "    \
     "'hearsay delete'"
 
-void
-catalog_make_room(struct statistics *st)
-{
-    if (st->fields.count < STATISTICS_SERIES_MAX || st->now.boot_ms < st->sweep_at_ms)
-        return;
-    derive_finish(st);
-    struct crowd crowd = find_largest_crowd(st, false, true);
-    if (crowd.count < EVICTED_SERIES)
-        crowd = find_largest_crowd(st, true, true);
-    if (crowd.count >= EVICTED_SERIES && st->blocked_count < BLOCKED_PATTERNS_MAX) {
-        tracef(
-            TRACE_WARN,
-            "statistics: the limit of %d series is reached, so the topics '%.*s', which have %zu "
-            "short-lived ones, get no more. " LIMIT_REMEDY,
-            STATISTICS_SERIES_MAX, (int)crowd.pattern.bytes, (const char *)crowd.pattern.text,
-            crowd.count);
-        st->blocked[st->blocked_count++] = crowd.hash;
-        evict_newest(st, &crowd);
-        return;
-    }
-    struct buf cause = {0};
-    catalog_name_largest(st, &cause);
-    tracef(st->sweep_at_ms == 0 ? TRACE_WARN : TRACE_DEBUG,
-           "statistics: the limit of %d series is reached, so new ones are left out; "
-           "%.*s. " LIMIT_REMEDY,
-           STATISTICS_SERIES_MAX, STR_ARG(buf_str(&cause)));
-    buf_fini(&cause);
-    st->sweep_at_ms = st->now.boot_ms + SWEEP_MS;
-}
-
 static bool
 is_blocked(const struct statistics *st, struct str topic)
 {
@@ -492,12 +469,52 @@ is_blocked(const struct statistics *st, struct str topic)
     return false;
 }
 
+/* The house evicts only for a topic of its own, only beyond its half, and only if that helps. */
+static bool
+may_evict_for(const struct statistics *st, struct str topic)
+{
+    return !influx_topic_has_prefix(topic) && st->blocked_count < BLOCKED_PATTERNS_MAX &&
+           st->owners.house.count[OWNED_SERIES] > STATISTICS_SERIES_MAX / 2 &&
+           st->fields.count < STATISTICS_SERIES_MAX / 10 * 9 + EVICTED_SERIES;
+}
+
+void
+catalog_make_room(struct statistics *st, struct str topic)
+{
+    if (owners_have_room(st, topic, OWNED_SERIES, 1) || st->now.boot_ms < st->sweep_at_ms ||
+        catalog_topic(st, topic) || is_blocked(st, topic))
+        return;
+    derive_finish(st);
+    struct crowd crowd = find_largest_crowd(st, false, true);
+    if (crowd.count < EVICTED_SERIES)
+        crowd = find_largest_crowd(st, true, true);
+    if (crowd.count >= EVICTED_SERIES && may_evict_for(st, topic)) {
+        tracef(TRACE_WARN,
+               "statistics: the limit of %d series is nearly reached, so the topics '%.*s', which "
+               "have %zu "
+               "short-lived ones, get no more. " LIMIT_REMEDY,
+               STATISTICS_SERIES_MAX, (int)crowd.pattern.bytes, (const char *)crowd.pattern.text,
+               crowd.count);
+        st->blocked[st->blocked_count++] = crowd.hash;
+        evict_newest(st, &crowd);
+        return;
+    }
+    struct buf cause = {0};
+    catalog_name_largest(st, &cause);
+    tracef(st->sweep_at_ms == 0 ? TRACE_WARN : TRACE_DEBUG,
+           "statistics: the limit of %d series is nearly reached, so new ones are left out; "
+           "%.*s. " LIMIT_REMEDY,
+           STATISTICS_SERIES_MAX, STR_ARG(buf_str(&cause)));
+    buf_fini(&cause);
+    st->sweep_at_ms = st->now.boot_ms + SWEEP_MS;
+}
+
 struct kept_series *
 catalog_admit_topic(struct statistics *st, struct str topic)
 {
     struct kept_topic *t = catalog_topic(st, topic);
-    if (!t && st->topics.count < STATISTICS_SERIES_MAX &&
-        st->fields.count < STATISTICS_SERIES_MAX && !is_blocked(st, topic) &&
+    if (!t && owners_have_room(st, topic, OWNED_TOPICS, 1) &&
+        owners_have_room(st, topic, OWNED_SERIES, 1) && !is_blocked(st, topic) &&
         families_take_room(st, topic, true)) {
         t = make_topic(st, topic, st->last_id + 1);
         insert_series(st, &t->messages);
@@ -522,7 +539,7 @@ catalog_admit(struct statistics *st, struct str topic, struct str field, uint32_
                "keys in each "
                "body, or leave the topic out with statistics = no in a [topic] section",
                STR_ARG(topic), t->field_count);
-    if (is_full || st->fields.count >= STATISTICS_SERIES_MAX || is_blocked(st, topic) ||
+    if (is_full || !owners_have_room(st, topic, OWNED_SERIES, 1) || is_blocked(st, topic) ||
         !catalog_admit_topic(st, topic) ||
         (t && t->field_count > 0 && !families_take_room(st, topic, false))) {
         if (t)

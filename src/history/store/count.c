@@ -23,9 +23,9 @@ enum { CACHE_LINE_BYTES = 64 };
 #define TOO_MANY "there are too many topics or series. Remove some with 'hearsay delete'"
 
 static bool
-is_kept(const struct statistics *st, int64_t ms)
+is_kept(int64_t from_ms, int64_t ms)
 {
-    return ms >= st->state.kept_from_ms && ms > DAY_MS - FAR_MS && ms < FAR_MS - DAY_MS;
+    return ms >= from_ms && ms > DAY_MS - FAR_MS && ms < FAR_MS - DAY_MS;
 }
 
 /* A reading ages from the time of its message.  That of a clock that was never set would cost an
@@ -134,7 +134,8 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
     }
     s->count = kept;
     /* Topics that have only texts must leave room for those with numbers. */
-    if (!*t && kept > 0 && (is_line || st->topics.count < STATISTICS_SERIES_MAX / 2) &&
+    if (!*t && kept > 0 &&
+        (is_line || st->owners.house.count[OWNED_TOPICS] < STATISTICS_SERIES_MAX / 2) &&
         catalog_admit_topic(st, name))
         *t = catalog_topic(st, name);
     if (!*t)
@@ -188,13 +189,15 @@ bool
 count_sample(struct statistics *st, struct str topic, struct sample *s, enum sample_source source)
 {
     struct kept_series *series[SAMPLE_READINGS_MAX];
-    catalog_make_room(st);
+    catalog_make_room(st, topic);
     struct kept_topic *t       = catalog_topic(st, topic);
     uint64_t           refused = st->refused;
+    int64_t            from_ms = trim_kept_from(st, t, topic);
     if (repair_is_deleted(st, topic, s))
         return true;
-    if (!is_kept(st, s->ms)) { /* old messages and a peer's old readings have simply aged out */
-        if (source == SAMPLE_NEW && is_kept(st, s->message_ms))
+    if (!is_kept(from_ms,
+                 s->ms)) { /* old messages and a peer's old readings have simply aged out */
+        if (source == SAMPLE_NEW && is_kept(from_ms, s->message_ms))
             warn_of_readings(st, topic, count_values(s), TOO_OLD);
         return false;
     }
@@ -268,14 +271,15 @@ count_block(struct statistics *st, struct str topic, struct samples *list, struc
     /* The last result of choose_readings(), and its series. */
     struct sample       chosen = {0};
     struct kept_series *series[SAMPLE_READINGS_MAX];
-    catalog_make_room(st);
-    struct kept_topic *t    = catalog_topic(st, topic);
-    size_t             kept = 0;
+    catalog_make_room(st, topic);
+    struct kept_topic *t       = catalog_topic(st, topic);
+    size_t             kept    = 0;
+    int64_t            from_ms = trim_kept_from(st, t, topic);
     for (struct sample *s = list->at; s < list->at + list->count; s++) {
         const uint64_t refused = st->refused;
         if (st->settings.deletions && repair_is_deleted(st, topic, s))
             continue;
-        if (!is_kept(st, s->ms)) {
+        if (!is_kept(from_ms, s->ms)) {
             st->derived.refused_count++;
             continue;
         }
@@ -309,14 +313,15 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
     struct points_reader r     = {e, find_point_message_ms(st, e, -FAR_MS), .coder = st->coder};
     if (topic_problem(topic))
         return;
-    bool is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
-    bool is_new     = is_counted && source == SAMPLE_NEW && is_kept(st, e->wall.ms);
+    int64_t from_ms    = trim_kept_from(st, catalog_topic(st, topic), topic);
+    bool    is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
+    bool    is_new     = is_counted && source == SAMPLE_NEW && is_kept(from_ms, e->wall.ms);
     derive_waiting_rows(st, topic);
-    st->derived = (struct points_result){
-        .id = e->mark, .key = hash64(e->headers), .kept_from_ms = st->state.kept_from_ms};
+    st->derived =
+        (struct points_result){.id = e->mark, .key = hash64(e->headers), .kept_from_ms = from_ms};
     while (points_read_block(&r)) {
         for (struct sample *s = r.list.at; s < r.list.at + r.list.count; s++) {
-            if (is_new && !is_kept(st, s->ms))
+            if (is_new && !is_kept(from_ms, s->ms))
                 warn_of_readings(st, topic, count_values(s), TOO_OLD);
             st->derived.excluded_count += !is_counted && count_values(s) > 0;
         }
@@ -379,8 +384,9 @@ void
 statistics_count_value(struct statistics *st, struct str topic, struct str field, int64_t ms,
                        double value)
 {
-    struct kept_series *s =
-        st->db && is_kept(st, ms) ? catalog_admit(st, topic, field, STATISTICS_FIELDS_MAX) : NULL;
+    struct kept_series *s = st->db && is_kept(st->state.kept_from_ms, ms)
+                                ? catalog_admit(st, topic, field, STATISTICS_FIELDS_MAX)
+                                : NULL;
     if (s)
         rows_add(st, s, ms, value);
 }

@@ -86,7 +86,7 @@ search_topic(struct statistics *st, struct kept_topic *t, struct span times,
                 continue;
             ids_add(&search->found, id_range_of(is_own ? s->id : s->delayed_id));
             const struct span row =
-                span_around(s->ms, s->ms < st->state.steps_from_ms ? HOUR_MS : STEP_MS);
+                span_around(s->ms, s->ms < topic_steps_from(st, t) ? HOUR_MS : STEP_MS);
             const enum deleted_sample kind = classify_sample(st, s);
             if (!span_is_empty(run) && (row.from > run.until || kind != run_kind)) {
                 search->visit(search->ctx, t, run, run_kind);

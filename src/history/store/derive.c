@@ -27,7 +27,7 @@ end_row(struct statistics *st, struct fold *f, enum row_table table)
     uint64_t              count    = values->count + f->surplus[table];
     bool                  is_field = f->series != &f->series->topic->messages;
     f->surplus[table]              = 0;
-    if (count == 0 || (table == STEPS && from_ms < st->state.steps_from_ms))
+    if (count == 0 || (table == STEPS && from_ms < topic_steps_from(st, f->series->topic)))
         return;
     const struct summary old = rows_get(st, table, f->series, index);
     if (table == HOURS && from_ms >= st->state.closed_until_ms) {

@@ -399,7 +399,7 @@ drop_overdue_in_bare_rows(struct statistics *st, struct kept_topic *t, struct sa
 {
     struct span times = SPAN_NONE;
     for (const struct sample *s = list->at; t && s < list->at + list->count; s++)
-        if (span_has(SPAN_ALL, s->ms) && ageing_is_overdue(st, s))
+        if (span_has(SPAN_ALL, s->ms) && ageing_is_overdue(st, t, s))
             times = span_hull(times, span_around(s->ms, 1));
     if (!t || span_is_empty(times))
         return;
@@ -411,7 +411,7 @@ drop_overdue_in_bare_rows(struct statistics *st, struct kept_topic *t, struct sa
         rows_flush_series(st, series);
         for (size_t i = 0; i < list->count; i++) {
             const struct walked_row row = row_walk_get(st, &walk, list->at[i].ms);
-            if (!walked_row_is_bare(&row) || !ageing_is_overdue(st, &list->at[i]))
+            if (!walked_row_is_bare(&row) || !ageing_is_overdue(st, t, &list->at[i]))
                 list->at[kept++] = list->at[i];
         }
         list->count = kept;

@@ -13,7 +13,7 @@
 #include "history/decode/influx_topic.h"
 
 enum {
-    ALL_FAMILIES_MAX = STATISTICS_SERIES_MAX / 10 * 9, /* the rest is for other topics */
+    ALL_FAMILIES_MAX = STATISTICS_SERIES_MAX / 20 * 19, /* the rest is for other topics */
     SUSPECT_TOPICS   = 1000,
 };
 
@@ -131,7 +131,7 @@ bool
 families_have_room(struct statistics *st, struct str topic, uint32_t count)
 {
     const struct family *f = find_family(st, topic);
-    return st->fields.count + count <= STATISTICS_SERIES_MAX &&
+    return owners_have_room(st, topic, OWNED_SERIES, count) &&
            st->families.series_count + (f ? f->series_count : 0) + 2 * count <= ALL_FAMILIES_MAX;
 }
 

@@ -190,6 +190,9 @@ save_state(struct statistics *st)
     ids_write(&st->lacking, &cursor);
     ids_write(&st->hole, &cursor);
     save_value(st, "ids", 0, &cursor);
+    buf_reset(&cursor);
+    owners_save(st, &cursor);
+    save_value(st, "owners", 0, &cursor);
     buf_fini(&cursor);
     save_value(st, "stamp", (int64_t)st->stamp, NULL);
 #define X(name) save_value(st, #name, st->state.name, NULL);
@@ -246,6 +249,9 @@ load_state(struct statistics *st)
         rest = str_cut(rest, first + second, rest.n);
     }
     sqlite3_reset(q);
+    q = select_state(st, "owners");
+    owners_load(st, keeper_next(st, q) ? keeper_text(q, 0) : STR(""));
+    sqlite3_reset(q);
     if (!is_time(state->aged_ms) || !is_time(state->kept_from_ms) ||
         !is_time(state->steps_from_ms) || !is_time(state->closed_until_ms) ||
         !is_time(state->hole_from_ms) || !is_time(state->hole_until_ms) ||
@@ -291,7 +297,6 @@ void
 keeper_measure(struct statistics *st)
 {
     st->file_bytes = PAGE_BYTES * keeper_number(st, st->sql[USED_PAGES], 0);
-    st->row_bytes  = st->file_bytes - st->block_bytes;
     meter_note_size(&st->meter, (uint64_t)st->file_bytes + (uint64_t)PAGE_BYTES * FREE_PAGES_MAX);
 }
 
@@ -356,7 +361,7 @@ open_file(struct statistics *st)
     if (st->error == ERR_OK)
         sqlite3_db_config(st->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, !st->ignores_triggers, NULL);
     if (st->error == ERR_OK)
-        check_result(st, rows_define_function(st->db));
+        check_result(st, rows_define_functions(st));
     bool is_new = st->error == ERR_OK && prepare_schema(st);
     for (int i = 0; i < STATEMENT_COUNT && st->error == ERR_OK; i++)
         check_result(st, sqlite3_prepare_v2(st->db, statement_text[i], -1, &st->sql[i], NULL));
@@ -373,10 +378,11 @@ open_file(struct statistics *st)
         if (st->failure != ERR_FULL) /* the rows and the cursor are needed before there is room */
             execute(st, "COMMIT; BEGIN");
     }
-    st->opening  = 0;
-    st->shortcut = (struct block_shortcut){0};
-    st->tidying  = (struct tidying){
-         .place.day = NO_KEY, .noted_day = NO_KEY, .step = NO_KEY, .aged_days = NO_KEY};
+    st->opening       = 0;
+    st->forecast.hour = 0;
+    st->shortcut      = (struct block_shortcut){0};
+    st->tidying       = (struct tidying){
+              .place.day = NO_KEY, .noted_day = NO_KEY, .step = NO_KEY, .aged_days = NO_KEY};
     load_state(st);
     load_ids(st);
     catalog_load(st);
@@ -395,6 +401,7 @@ make_keeper(const char *path, struct store_reader *log)
     st->path              = memcpy(mem_new(strlen(path) + 1), path, strlen(path));
     st->log               = log;
     st->coder             = block_coder_new();
+    owners_clear(st);
     return st;
 }
 
@@ -525,7 +532,6 @@ keeper_commit(struct statistics *st)
     holes_review_damage(st);
     save_state(st);
     catalog_save_sizes(st);
-    ageing_forecast(st);
     int64_t free_pages = keeper_number(st, st->sql[FREE_PAGES], 0);
     if (free_pages > FREE_PAGES_MAX) {
         snprintf(text, sizeof text, "PRAGMA incremental_vacuum(%lld)",
@@ -533,6 +539,7 @@ keeper_commit(struct statistics *st)
         execute(st, text);
     }
     keeper_measure(st);
+    forecast_update(st);
     execute(st, "COMMIT; BEGIN");
     if (st->error != ERR_OK)
         return;
@@ -670,6 +677,8 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
         keeper_commit(st);
     }
     repair_plan(st);
+    if (st->forecast.hour == 0)
+        forecast_update(st);
     st->is_log_older &= keeper_settle(st) != ERR_OK;
 }
 
@@ -688,8 +697,8 @@ statistics_status(const struct statistics *st)
     int read_pages = 0, unused;
     if (st->db)
         sqlite3_db_status(st->db, SQLITE_DBSTATUS_CACHE_MISS, &read_pages, &unused, 0);
-    return (struct statistics_status){
-        .room            = ageing_find_room(st),
+    struct statistics_status status = {
+        .room            = st->forecast.room,
         .failure         = st->failure,
         .is_repairing    = st->repair.phase != REPAIR_NONE || st->damaged,
         .series_count    = st->fields.count,
@@ -710,7 +719,7 @@ statistics_status(const struct statistics *st)
         .damaged = span_common((struct span){st->state.damaged_from_ms, st->state.damaged_until_ms},
                                SPAN_ALL),
         .block_bytes      = (uint64_t)st->block_bytes,
-        .readings_days    = ageing_readings_days(st),
+        .readings_days    = st->forecast.days,
         .wait_ms          = st->state.wait_ms,
         .unsent           = {st->state.unsent_from_ms, st->state.unsent_until_ms},
         .noted_deletions  = st->noted_deletions,
@@ -720,6 +729,8 @@ statistics_status(const struct statistics *st)
         .written_bytes    = st->meter.bytes,
         .read_pages       = (uint64_t)read_pages,
     };
+    memcpy(status.readings_topics, st->forecast.topics, sizeof status.readings_topics);
+    return status;
 }
 
 const struct vector *

@@ -272,10 +272,8 @@ work_with_room(struct statistics *st, const struct statistics_news *news)
 {
     if (st->log && follow_log(st, news))
         return true;
-    if (st->is_catching_up) {
+    if (st->is_catching_up)
         keeper_commit(st);
-        ageing_forecast(st); /* there may have been nothing to commit */
-    }
     st->is_catching_up = false;
     if (st->damaged && (!st->log || st->next_lsn > news->lsn_last)) {
         damage_continue_copy(st);
@@ -295,9 +293,12 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
     if (has_more) {
         repair_work(st);
     } else if (st->settings.keep_ms > 0) {
-        has_more = ageing_limit_blocks(st); /* also while a flood keeps the statistics behind */
+        /* The file has to keep its size even while a flood keeps the statistics behind. */
+        has_more = rows_count_some(st) || room_drop_details(st);
         has_more |= (news->has_room && work_with_room(st, news)) || ageing_work(st) ||
                     (news->has_room && tidy_merge(st));
+        if (!has_more)
+            forecast_update(st);
     }
     if (news->wants_commit)
         keeper_commit(st);

@@ -262,12 +262,12 @@ static void
 drop_row(struct statistics *st, struct kept_series *s, struct span times)
 {
     const int64_t hour = time_index(times.from, HOUR_MS);
-    for (int64_t ms = time_max(times.from, st->state.steps_from_ms); ms < times.until;
+    for (int64_t ms = time_max(times.from, topic_steps_from(st, s->topic)); ms < times.until;
          ms += STEP_MS)
         rows_drop(st, STEPS, s, ms / STEP_MS);
     rows_drop(st, HOURS, s, hour);
     rows_drop_ends(st, s, times);
-    if (times.from >= st->state.steps_from_ms && times.from < st->state.closed_until_ms)
+    if (times.from >= topic_steps_from(st, s->topic) && times.from < st->state.closed_until_ms)
         rows_sum_hour(st, s, hour);
 }
 

@@ -20,6 +20,10 @@
  *     list.c           lists the series
  *     tidy.c           merges small blocks, and removes old readings
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
+ *     owners.c         says whose room a topic takes, and divides the series
+ *     room.c           divides the bytes, and keeps the file within its size
+ *     trim.c           removes the past of the topics that keep less than the others
+ *     forecast.c       says for how long single readings will be kept
  *     deleted_rows.c   finds the rows that a deletion touches
  *     applied.c        remembers which deletions the file has applied
  *     row_walk.c       compares the rows of a series with its readings
@@ -50,6 +54,7 @@
 #include "history/series/figures.h"
 #include "history/series/ids.h"
 #include "history/store/doubt.h"
+#include "history/store/owners.h"
 #include "history/store/pages.h"
 #include "store/store.h"
 #include "store/wal/store_vfs.h"
@@ -63,7 +68,6 @@
 
 enum { STATISTICS_APPLICATION_ID = 0x48727374, STATISTICS_VERSION = 2 };
 
-enum row_table { STEPS, HOURS, ROW_TABLES };
 enum { STEPS_AN_HOUR = 12, HOURS_A_DAY = 24 };
 #define NO_KEY INT64_MAX
 
@@ -101,6 +105,7 @@ struct kept_topic {
     struct kept_topic  *next; /* in the order of their ids */
     struct str          name;
     struct reading_rule rule;
+    struct owner       *owner;
     uint32_t            field_count;
     bool                is_partial;
     struct clock_watch  clock;
@@ -120,6 +125,8 @@ struct kept_topic {
     bool            has_newest;
     int64_t         whole_hour_end_ms; /* of the last hour that admit.c has found not to be bare */
     bool            has_new_size, is_busy; /* the latter: it is in `busy_topics` */
+
+    double day_bytes[ROW_TABLES], day_block_bytes; /* its growth; see forecast.c */
 };
 
 /* A row of statistics_stale. */
@@ -151,7 +158,8 @@ struct stale {
     X(rules_version)                                                                               \
     X(deletions_version)                                                                           \
     X(readings_ms)                                                                                 \
-    X(wait_ms) /* the running time after which `wanted` takes effect */                            \
+    X(durations) /* of the rules whose durations are in force */                                   \
+    X(wait_ms)   /* the running time after which `wanted` takes effect */                          \
     X(skipped)                                                                                     \
     X(damaged_blocks)                                                                              \
     X(damaged_from_ms) /* the times of those whose readings may still be lacking */                \
@@ -164,11 +172,13 @@ struct stale {
 #define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
 #define STATE_PARTS(X)                                                                             \
     STATE_DOUBT(X, steps_doubt)                                                                    \
+    STATE_DOUBT(X, sections_doubt)                                                                 \
+    X(wanted.durations)                                                                            \
     STATE_DOUBT(X, hours_doubt)                                                                    \
     STATE_DOUBT(X, blocks_doubt) X(wanted.keep_ms) X(wanted.bytes_max) X(wanted.readings_ms)
 
 struct saved_state {
-    struct doubt             steps_doubt, hours_doubt, blocks_doubt;
+    struct doubt             steps_doubt, hours_doubt, blocks_doubt, sections_doubt;
     struct statistics_limits wanted;
 #define X(name) int64_t name;
     STATE_NUMBERS(X)
@@ -220,9 +230,18 @@ struct tidying {
     int64_t noted_day; /* it is in statistics_untidy */
     bool    has_new_blocks; /* the round's day has got fragments behind its place */
     int64_t old_day,
-        aged_days; /* the next day to look at for old blocks; changes when more are due */
+        aged_days;          /* the next day to look at for old blocks; changes when more are due */
+    int64_t  trimmed_topic; /* the last id that the round of trim.c has passed */
     uint64_t expiry_at_ms;
     bool     has_expired_bytes; /* the file or its WAL may still have removed readings */
+};
+
+struct forecast {
+    enum readings_room room;
+    uint64_t           days;
+    char               topics[OWNER_TEXT_BYTES];
+    int64_t hour, block_bytes; /* when the rates were measured; the hour 0 asks for new ones */
+    int64_t file_bytes, limit, spare_bytes; /* when the forecast was made */
 };
 
 enum statement {
@@ -255,7 +274,7 @@ struct statistics {
     uint64_t aged_at_ms, began_at_ms;
     int64_t  downtime_ms;  /* before this start, while it may still turn out to count */
     uint64_t change_count; /* since the last commit */
-    int64_t  committed_step, file_bytes, row_bytes; /* the last is the part without blocks */
+    int64_t  committed_step, file_bytes;
     uint64_t noted_deletions, erased_deletions;
 
     struct saved_state state;
@@ -279,6 +298,8 @@ struct statistics {
     uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms, refusal_warning_at_ms;
     uint32_t clock_warning_count;
 
+    struct owners   owners;
+    struct forecast forecast;
     struct families families;
     struct map      field_types; /* see field_types.h */
     bool            has_field_types;
@@ -291,9 +312,8 @@ struct statistics {
     size_t     buffer_bytes;
     int64_t    block_bytes, blocks_from_ms; /* older messages get no block */
 
-    struct saved_state last_state;    /* of a damaged file; zeroed if that is unreadable */
-    int64_t day_bytes, forecast_hour; /* the blocks of a recent day, as measured in this hour */
-    int64_t noted_ids[NOTED_IDS][3];  /* a cache of ranges in statistics_ids */
+    struct saved_state    last_state; /* of a damaged file; zeroed if that is unreadable */
+    int64_t               noted_ids[NOTED_IDS][3]; /* a cache of ranges in statistics_ids */
     struct block_shortcut shortcut;
     struct tidying        tidying;
     struct derivation     derivation;
@@ -331,8 +351,22 @@ keeper_note_stamp(struct statistics *st, uint64_t stamp)
 static inline struct statistics_limits
 keeper_limits(const struct statistics *st)
 {
-    return (struct statistics_limits){st->state.keep_ms, st->state.bytes_max,
-                                      st->state.readings_ms};
+    return (struct statistics_limits){st->state.keep_ms, st->state.bytes_max, st->state.readings_ms,
+                                      st->state.durations};
+}
+
+/* An `other` limit of 0 stands for none. */
+static inline int64_t
+lower_limit(int64_t limit, int64_t other)
+{
+    return other > 0 ? time_min(limit, other) : limit;
+}
+
+/* No older reading of the topic gets a step. */
+static inline int64_t
+topic_steps_from(const struct statistics *st, const struct kept_topic *t)
+{
+    return time_max(st->state.steps_from_ms, t->owner->from_ms[STEPS]);
 }
 
 /* ---- file.c ---- */
@@ -351,7 +385,7 @@ struct str    keeper_text(sqlite3_stmt *q, int column);
 struct id_range keeper_id_range(sqlite3_stmt *q, int column);
 /* Compares two int64_t for qsort(). */
 int keeper_compare_numbers(const void *a, const void *b);
-/* Sets file_bytes and row_bytes. */
+/* Sets file_bytes. */
 void keeper_measure(struct statistics *st);
 /* Returns true if the statement has another row.  Otherwise it resets the statement. */
 bool keeper_next(struct statistics *st, sqlite3_stmt *q);
@@ -380,8 +414,8 @@ struct kept_series *catalog_series(const struct statistics *st, const struct kep
                                    struct str field);
 struct kept_series *catalog_by_id(const struct statistics *st, int64_t id);
 struct kept_topic  *catalog_topic_by_id(const struct statistics *st, int64_t id);
-/* Removes fleeting series if their limit is reached. */
-void catalog_make_room(struct statistics *st);
+/* Removes fleeting series of the house if they keep this topic out. */
+void catalog_make_room(struct statistics *st, struct str topic);
 /* Finds or adds a series, and its topic.  Returns NULL if a limit keeps it out.  `siblings` is the
  * number of fields that come with this one. */
 struct kept_series *catalog_admit(struct statistics *st, struct str topic, struct str field,
@@ -461,8 +495,8 @@ void rows_note_time(struct statistics *st, int64_t ms);
 /* Writes the cached rows, and forgets them.  Call it before any other statement uses the tables. */
 void rows_flush(struct statistics *st);
 void rows_flush_series(struct statistics *st, struct kept_series *s);
-/* Defines the SQL function that the next one needs, and returns SQLite's result code. */
-int rows_define_function(sqlite3 *db);
+/* Defines the SQL functions of statements.def, and returns SQLite's result code. */
+int rows_define_functions(struct statistics *st);
 /* Reads the hours of a day.  Those without a row get the count 0. */
 void rows_get_day(struct statistics *st, const struct kept_series *s, int64_t day,
                   struct summary hour[HOURS_A_DAY]);
@@ -475,7 +509,14 @@ void rows_sum_hour(struct statistics *st, struct kept_series *s, int64_t hour);
 int64_t rows_next_key(struct statistics *st, enum row_table table, int64_t key);
 /* Returns a time on the first day with a row of the series, or FAR_MS if it has none. */
 int64_t rows_first_ms(struct statistics *st, const struct kept_series *s);
-void    rows_drop_series(struct statistics *st, const struct kept_series *s);
+/* Drops the rows before `until_ms`, which is the start of a day. */
+void rows_drop_series(struct statistics *st, const struct kept_series *s, int64_t until_ms);
+/* These two return about the size of a row in bytes.  The statement has SIZES from column 1 on. */
+int rows_weigh(enum row_table table, double max, double sum, int runs_bytes);
+int rows_weigh_columns(enum row_table table, sqlite3_stmt *q);
+/* Adds some rows of an earlier release to their owners' sizes.  Returns false if none were left. */
+bool rows_count_some(struct statistics *st);
+bool rows_are_counted(const struct statistics *st);
 
 /* ---- follow.c ---- */
 
@@ -640,16 +681,38 @@ void exchange_free(struct statistics *st);
 /* Moves the times from which rows are kept. */
 void ageing_advance(struct statistics *st);
 /* Returns true if the sample has aged out by the wall clock, even if that is still in doubt. */
-bool ageing_is_overdue(const struct statistics *st, const struct sample *s);
+bool ageing_is_overdue(const struct statistics *st, const struct kept_topic *t,
+                       const struct sample *s);
 /* Closes an hour, or removes some old rows.  Returns false if there was nothing to do. */
 bool ageing_work(struct statistics *st);
-/* Removes some blocks if the file is too large.  Returns false if it is not, or has no blocks. */
-bool ageing_limit_blocks(struct statistics *st);
-/* The first measures what the second needs for statistics_status.readings_days. */
-void               ageing_forecast(struct statistics *st);
-uint64_t           ageing_readings_days(const struct statistics *st);
-bool               ageing_has_no_room(const struct statistics *st);
-enum readings_room ageing_find_room(const struct statistics *st);
+
+/* ---- room.c ---- */
+
+/* Returns the size beyond which readings and steps go, or 0. */
+int64_t room_limit_bytes(const struct statistics *st);
+/* Sets the usage of each owner, and returns the sum of their bytes. */
+double room_sum_usage(struct statistics *st);
+/* Sets the `allowed_bytes` of each owner, if all together may have this many. */
+void room_divide(struct statistics *st, double bytes);
+bool room_has_old_steps(struct statistics *st, const struct owner *o);
+/* These two make a little room.  They return false if the file fits, or no owner can pay. */
+bool room_drop_details(struct statistics *st);
+bool room_drop_hours(struct statistics *st);
+
+/* ---- trim.c ---- */
+
+/* Returns the time before which no reading of the topic counts.  `t` is NULL for a new topic. */
+int64_t trim_kept_from(struct statistics *st, const struct kept_topic *t, struct str name);
+void    trim_begin(struct statistics *st);
+/* Continues the round.  Returns false if there was nothing to do. */
+bool trim_work(struct statistics *st);
+
+/* ---- forecast.c ---- */
+
+/* Costs next to nothing unless the sizes or the limits have changed. */
+void forecast_update(struct statistics *st);
+/* Returns true if rows fill the share of the topic's owner.  NULL stands for an empty owner. */
+bool forecast_has_no_room(const struct statistics *st, const struct kept_topic *t);
 
 /* ---- applied.c ---- */
 

@@ -32,6 +32,7 @@ add_note(struct statistics *st, struct kept_topic *t, struct str field)
     k->next                  = t->kinds;
     t->kinds                 = k;
     t->kinds_count++;
+    t->owner->count[OWNED_NOTES]++;
     map_add(&st->kinds, hash_note(t, field), k);
     return k;
 }
@@ -53,9 +54,9 @@ kinds_load(struct statistics *st)
 }
 
 static bool
-has_room(const struct statistics *st, const struct kept_topic *t)
+has_room(struct statistics *st, const struct kept_topic *t)
 {
-    return st->kinds.count < NOTES_MAX && t->kinds_count < TOPIC_NOTES_MAX;
+    return owners_have_room(st, t->name, OWNED_NOTES, 1) && t->kinds_count < TOPIC_NOTES_MAX;
 }
 
 struct field_kinds *
@@ -87,7 +88,7 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
         k                     = k ? k : kinds_admit(st, t, r->field);
         if (series[i])
             series[i]->kinds = k;
-        if (r->kind == READING_TEXT && (!k || ageing_has_no_room(st)))
+        if (r->kind == READING_TEXT && (!k || forecast_has_no_room(st, t)))
             st->refused++;
         unsigned kinds = reading_kind_bit(r) | (!has_types && reading_is_word(r) ? KIND_WORD : 0);
         if (!k || ((k->kinds & kinds) == kinds && span_has(k->days, s->ms)))
@@ -108,6 +109,7 @@ free_note(struct statistics *st, struct kept_topic *t, struct field_kinds **link
     struct field_kinds *k = *link;
     *link                 = k->next;
     t->kinds_count--;
+    t->owner->count[OWNED_NOTES]--;
     map_remove(&st->kinds, hash_note(t, k->field), k);
     mem_free(k);
     field_types_forget(st);

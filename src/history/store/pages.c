@@ -255,8 +255,7 @@ find_series(struct statistics *st, struct named_series *named)
 static bool
 is_overdue(struct statistics *st, struct kept_topic *t, struct sample *s, void *times)
 {
-    (void)t;
-    return span_has(*(const struct span *)times, s->ms) && ageing_is_overdue(st, s);
+    return span_has(*(const struct span *)times, s->ms) && ageing_is_overdue(st, t, s);
 }
 
 /* The broker's own readings win against a peer's row with the same count.  But those of an old
@@ -274,13 +273,15 @@ static void
 merge_row(struct statistics *st, struct named_series *named, const struct page_row *row,
           enum page_ties ties, struct page_result *result)
 {
-    const struct span times = row_span(row->table, row->index);
-    if (row->table == STEPS && times.from < st->state.steps_from_ms)
+    const struct span        times = row_span(row->table, row->index);
+    const struct kept_topic *t =
+        named->series ? named->series->topic : catalog_topic(st, named->topic);
+    if (row->table == STEPS && times.from < (t ? topic_steps_from(st, t) : st->state.steps_from_ms))
         return;
     result->row_count++;
     sqlite3_stmt *purged =
         BIND(st, PURGED_GET, time_index(times.from, HOUR_MS), (int64_t)hash64(named->topic));
-    if (times.from < st->state.kept_from_ms || keeper_number(st, purged, 0) != 0 ||
+    if (times.from < trim_kept_from(st, t, named->topic) || keeper_number(st, purged, 0) != 0 ||
         !find_series(st, named)) {
         result->refused_count++;
         return;
@@ -307,7 +308,6 @@ merge_page(struct statistics *st, struct str page, enum page_ties ties, struct p
         if (!take_item(&rest, &item))
             return ERR_PROTO;
     struct named_series *named = mem_new((size_t)(item.series_count + 1) * sizeof *named);
-    catalog_make_room(st);
     rows_flush(st);
     for (item = (struct page_item){0}; page.n > 0 && take_item(&page, &item);) {
         if (item.kind == ITEM_SERIES)

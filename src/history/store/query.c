@@ -86,16 +86,25 @@ has_mixed_rename(const struct source *s, const struct reading_rules *rules)
     return false;
 }
 
+/* Notes that some topics have no rows before the time.  `keep_ms` is that of their section. */
+static void
+leave_to_log(struct planner *p, const struct saved_state *state, int64_t until_ms, int64_t keep_ms)
+{
+    const struct span cut = {state->aged_ms - lower_limit(state->keep_ms, keep_ms), until_ms};
+    p->kept_from_ms       = time_max(p->kept_from_ms, until_ms);
+    p->dropped            = span_hull(p->dropped, span_common(series_query_times(p->query), cut));
+}
+
 static void
 begin_query(struct statistics_query *q, struct statistics *st)
 {
     const struct series_query *asked = &q->source->query;
     const struct saved_state  *state = &st->state;
     struct planner            *p     = &q->source->planner;
+    const struct owner        *owner = owners_find(st, asked->filter);
     p->kept_from_ms                  = state->kept_from_ms;
-
-    p->dropped = span_common(series_query_times(asked),
-                             (struct span){state->aged_ms - state->keep_ms, state->kept_from_ms});
+    leave_to_log(p, state, time_max(state->kept_from_ms, owner ? owner->from_ms[HOURS] : -FAR_MS),
+                 0);
 
     p->has_all_topics = influx_topic_has_prefix(asked->filter) && has_all_written_topics(st) &&
                         span_is_empty(p->dropped);
@@ -114,7 +123,7 @@ begin_query(struct statistics_query *q, struct statistics *st)
     q->part    = (struct query_part){st, q->source, .grid = asked->grid};
     q->phase   = QUERY_CHOOSING;
     q->opening = st->opening;
-    q->rest    = span_common(series_query_times(asked), (struct span){p->kept_from_ms, FAR_MS});
+    q->rest    = span_common(series_query_times(asked), (struct span){state->kept_from_ms, FAR_MS});
     if (!filter_is_literal(asked->filter) || q->source->renames) {
         TOPICS_EACH (t, st)
             list_topic(q, t);
@@ -202,6 +211,7 @@ choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed
         newest_load(q->part.st, t);
         q->part.work += WINDOW_WORK + STATEMENT_WORK * (uint64_t)t->field_count;
     }
+    chosen.days.from    = time_max(chosen.days.from, chosen.claim->kept_from_ms);
     chosen.newest_ns    = t->newest_ns;
     chosen.claim->times = span_hull(chosen.claim->times, chosen.days);
     buf_append(&q->feeds, (struct str){(const uint8_t *)&chosen, sizeof chosen});
@@ -221,6 +231,8 @@ choose_topic(struct statistics_query *q, int64_t id)
         return;
     struct claim            *claim = planner_claim(&s->planner, t->name, id);
     const struct held_topic *held  = held_find(&s->held, t->name);
+    claim->kept_from_ms            = trim_kept_from(q->part.st, t, t->name);
+    leave_to_log(&s->planner, &q->part.st->state, claim->kept_from_ms, t->rule.keep_ms);
     s->planner.has_all_topics |= !s->renames && str_eq(s->query.filter, t->name);
     const struct span times = held ? held->times : SPAN_NONE;
     q->held                 = span_hull(q->held, times);

@@ -148,7 +148,7 @@ add_plain_row(struct query_part *p, struct figures_column *c, struct span times,
 {
     struct courses *set = p->source->fold->courses;
     struct summary  step[STEPS_AN_HOUR];
-    bool            has_steps = c->series && times.from >= p->st->state.steps_from_ms;
+    bool has_steps = c->series && times.from >= topic_steps_from(p->st, c->series->topic);
     p->work += has_steps ? STEPS_AN_HOUR * STATEMENT_WORK : 0;
     if (!has_steps ||
         rows_get_steps(p->st, c->series, times.from / HOUR_MS, step).count != values->count) {

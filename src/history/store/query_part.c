@@ -112,7 +112,7 @@ static bool
 add_steps(struct query_part *p, struct part_column *c, struct span hour, uint64_t expected_count)
 {
     struct summary step[STEPS_AN_HOUR];
-    if (!c->series || hour.from < p->st->state.steps_from_ms)
+    if (!c->series || hour.from < topic_steps_from(p->st, c->series->topic))
         return false;
     p->work += STEPS_AN_HOUR * STATEMENT_WORK;
     uint64_t count = rows_get_steps(p->st, c->series, hour.from / HOUR_MS, step).count;

@@ -52,15 +52,16 @@ guess_time(const struct search *x, uint32_t guess)
 
 /* Only a damaged file has a `last_state`. */
 static enum row_table
-choose_table(const struct statistics *file, int64_t ms)
+choose_table(const struct statistics *file, const struct kept_series *s, int64_t ms)
 {
-    return ms < time_max(file->state.steps_from_ms, file->last_state.steps_from_ms) ? HOURS : STEPS;
+    return ms < time_max(topic_steps_from(file, s->topic), file->last_state.steps_from_ms) ? HOURS
+                                                                                           : STEPS;
 }
 
 static struct summary
 read_row(struct statistics *file, struct kept_series *s, int64_t ms)
 {
-    enum row_table table = choose_table(file, ms);
+    enum row_table table = choose_table(file, s, ms);
     if (file->is_damaged)
         file->error = ERR_OK;
     rows_flush_series(file, s);
@@ -95,7 +96,7 @@ leads_to_message(const struct search *x, int64_t ms)
     struct kept_series *s       = x->series[0];
     int64_t             lacking = (int64_t)read_row(x->file, s, ms).count;
     bool                has_it  = false;
-    struct scan         scan    = {.times  = span_around(ms, row_ms(choose_table(x->file, ms))),
+    struct scan         scan    = {.times  = span_around(ms, row_ms(choose_table(x->file, s, ms))),
                                    .fields = {is_field_of, s}};
     while (!has_it && scan_next(x->file, s->topic, &scan))
         for (const struct sample *at = scan.samples.at; at < scan.samples.at + scan.samples.count;

@@ -71,7 +71,7 @@ static void
 add_mark(struct statistics *st, struct kept_topic *t, int64_t series, struct span times,
          bool is_pause)
 {
-    int64_t steps_from_ms = st->is_damaged ? FAR_MS : st->state.steps_from_ms;
+    int64_t steps_from_ms = st->is_damaged ? FAR_MS : topic_steps_from(st, t);
     times                 = span_common(times, SPAN_ALL);
     if (span_is_empty(times))
         return;

@@ -17,7 +17,7 @@ load_hour(struct statistics *st, struct row_walk *w, int64_t hour, uint64_t coun
     struct walked_row *row = &w->step[(hour - time_floor(hour, HOURS_A_DAY)) * STEPS_AN_HOUR];
     struct summary     step[STEPS_AN_HOUR];
     uint64_t           step_count = 0;
-    if (hour * HOUR_MS >= st->state.steps_from_ms &&
+    if (hour * HOUR_MS >= topic_steps_from(st, w->series->topic) &&
         (count > 0 || hour * HOUR_MS >= st->state.closed_until_ms))
         step_count = rows_get_steps(st, w->series, hour, step).count;
     *row = (struct walked_row){row_span(HOURS, hour), .count = count};

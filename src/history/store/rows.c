@@ -11,6 +11,7 @@
 #define COUNT_MAX (UINT64_C(1) << 40)
 
 enum { FIRST_VALUE_PARAMETER = 6, FIRST_FIGURE_PARAMETER = 10, RUNS_PARAMETER = 16 };
+enum { STEP_BASE_BYTES = 20, HOUR_EXTRA_BYTES = 20, COUNTED_AT_ONCE = 20000 };
 /* The columns of FIGURES_GET. */
 enum { FIRST = 7, FIRST_AGE, AREA, COVERED_MS, HAS_ENDED, STALE_MS, RUNS };
 
@@ -44,6 +45,78 @@ rows_read(sqlite3_stmt *q, int column, struct span row, struct summary *values)
                                       .last_ms = row.until - 1 - age_ms};
     return rows_are_valid(row, values);
 }
+
+/* ---- sizes ---- */
+
+/* SQLite stores a whole number in as few bytes as it needs. */
+static int
+weigh_number(double number)
+{
+    double size = number < 0 ? -number : number;
+    if (!(size < 1e14) || size != (double)(int64_t)size)
+        return sizeof number;
+    return size <= 1 ? 0 : (72 - __builtin_clzll((uint64_t)size)) / 8;
+}
+
+int
+rows_weigh(enum row_table table, double max, double sum, int runs_bytes)
+{
+    int bytes = STEP_BASE_BYTES + 3 * weigh_number(max) + weigh_number(sum);
+    return table == STEPS ? bytes : bytes + HOUR_EXTRA_BYTES + weigh_number(max) + runs_bytes;
+}
+
+int
+rows_weigh_columns(enum row_table table, sqlite3_stmt *q)
+{
+    return rows_weigh(table, sqlite3_column_double(q, 1), sqlite3_column_double(q, 2),
+                      sqlite3_column_int(q, 3));
+}
+
+static void
+charge_owner(struct statistics *st, enum row_table table, int64_t key, const struct kept_series *s,
+             int bytes)
+{
+    if (s && key < st->owners.uncounted_key[table])
+        s->topic->owner->row_bytes[table] += bytes;
+}
+
+static void
+release_row(sqlite3_context *call, int count, sqlite3_value **column)
+{
+    struct statistics *st    = sqlite3_user_data(call);
+    enum row_table     table = sqlite3_value_int(column[0]) == 0 ? STEPS : HOURS;
+    (void)count;
+    charge_owner(st, table, sqlite3_value_int64(column[1]),
+                 catalog_by_id(st, sqlite3_value_int64(column[2])),
+                 -rows_weigh(table, sqlite3_value_double(column[3]),
+                             sqlite3_value_double(column[4]), sqlite3_value_int(column[5])));
+    sqlite3_result_int(call, true);
+}
+
+bool
+rows_are_counted(const struct statistics *st)
+{
+    return st->owners.uncounted_key[HOURS] == NO_KEY;
+}
+
+bool
+rows_count_some(struct statistics *st)
+{
+    int work = 0;
+    for (; work < COUNTED_AT_ONCE && !rows_are_counted(st); work++) {
+        enum row_table table            = st->owners.uncounted_key[STEPS] == NO_KEY ? HOURS : STEPS;
+        int64_t        key              = rows_next_key(st, table, st->owners.uncounted_key[table]);
+        st->owners.uncounted_key[table] = key + (key != NO_KEY);
+        for (sqlite3_stmt *q = BIND(st, table == STEPS ? STEPS_SIZES : HOURS_SIZES, key);
+             keeper_next(st, q); work++)
+            charge_owner(st, table, key, catalog_by_id(st, sqlite3_column_int64(q, 0)),
+                         rows_weigh_columns(table, q));
+        st->forecast.file_bytes = 0;
+    }
+    return work > 0;
+}
+
+/* ---- single rows ---- */
 
 static int64_t
 key_of(enum row_table table, int64_t index)
@@ -83,6 +156,8 @@ put_row(struct statistics *st, enum statement name, struct kept_series *s, int64
     for (int i = 0; i < 4; i++)
         sqlite3_bind_double(q, FIRST_VALUE_PARAMETER + i, numbers[i]);
     keeper_change(st, q);
+    charge_owner(st, table, key_of(table, index), s,
+                 rows_weigh(table, values->max, values->sum, 0));
     catalog_extend(st, s, row.from);
 }
 
@@ -106,6 +181,7 @@ rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour, str
     sqlite3_bind_blob(st->sql[FIGURES_PUT], RUNS_PARAMETER, runs.n > 0 ? runs.p : STR("").p,
                       (int)runs.n, SQLITE_STATIC);
     put_row(st, FIGURES_PUT, s, hour, &f->values);
+    charge_owner(st, HOURS, key_of(HOURS, hour), s, (int)runs.n);
     buf_fini(&runs);
 }
 
@@ -221,7 +297,7 @@ void
 rows_add(struct statistics *st, struct kept_series *s, int64_t ms, double value)
 {
     const struct summary reading = summary_of(value, ms);
-    if (ms >= st->state.steps_from_ms)
+    if (ms >= topic_steps_from(st, s->topic))
         add_to_cached(st, STEPS, s, &reading);
     if (ms < st->state.closed_until_ms)
         add_to_cached(st, HOURS, s, &reading);
@@ -278,10 +354,14 @@ return_packed_day(sqlite3_context *call)
 }
 
 int
-rows_define_function(sqlite3 *db)
+rows_define_functions(struct statistics *st)
 {
-    return sqlite3_create_function(db, "pack_day", 7, SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL, NULL,
-                                   pack_hour, return_packed_day);
+    int rc = sqlite3_create_function(st->db, "release_row", 6, SQLITE_UTF8 | SQLITE_DIRECTONLY, st,
+                                     release_row, NULL, NULL);
+    if (rc != SQLITE_OK)
+        return rc;
+    return sqlite3_create_function(st->db, "pack_day", 7, SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
+                                   NULL, pack_hour, return_packed_day);
 }
 
 void
@@ -347,12 +427,13 @@ rows_first_ms(struct statistics *st, const struct kept_series *s)
 }
 
 void
-rows_drop_series(struct statistics *st, const struct kept_series *s)
+rows_drop_series(struct statistics *st, const struct kept_series *s, int64_t until_ms)
 {
-    const struct span days = series_days(s);
+    const struct span days = {series_days(s).from, time_min(series_days(s).until, until_ms)};
     for (int64_t step = days.from / STEP_MS;
          (step = rows_next_key(st, STEPS, step)) < days.until / STEP_MS; step++)
         keeper_change(st, BIND(st, STEP_DROP, step, s->id));
-    for (int64_t day = s->first_day; (day = rows_next_key(st, HOURS, day)) <= s->last_day; day++)
+    for (int64_t day = s->first_day; (day = rows_next_key(st, HOURS, day)) < days.until / DAY_MS;
+         day++)
         keeper_change(st, BIND(st, HOURS_DROP, day, s->id, 0, HOURS_A_DAY));
 }

@@ -194,14 +194,15 @@ bool
 source_finish(struct source *s)
 {
     for (size_t work = 0; s->unfed && !s->fold->is_stopped && work < FED_AT_ONCE; work++) {
-        struct held_topic *t    = s->unfed;
-        struct samples    *list = &t->loose;
-        const bool is_merged = s->round == ROUND_SECOND && planner_find_claim(&s->planner, t->name);
+        struct held_topic  *t    = s->unfed;
+        struct samples     *list = &t->loose;
+        const struct claim *merged =
+            s->round == ROUND_SECOND ? planner_find_claim(&s->planner, t->name) : NULL;
         if (t->blocks.n > 0) {
             if (list->count > 0)
                 held_pack(&s->held);
-            s->scan->times = (struct span){-FAR_MS, is_merged ? s->planner.kept_from_ms : FAR_MS};
-            s->scan->held  = t;
+            s->scan->times     = (struct span){-FAR_MS, merged ? merged->kept_from_ms : FAR_MS};
+            s->scan->held      = t;
             s->scan->has_begun = scan_next(NULL, NULL, s->scan);
             list               = &s->scan->samples;
         } else {

@@ -56,7 +56,7 @@ enum {
 
 struct statistics_settings {
     uint64_t keep_ms;     /* 0: count nothing, and remove only the rows that deletions cover */
-    uint64_t bytes_max;   /* beyond it, blocks go, and then the oldest rows; 0: no limit */
+    uint64_t bytes_max;   /* of the file (room.c); 0: no limit */
     uint64_t readings_ms; /* for how long blocks are kept, within keep_ms */
     uint64_t disk_bytes;  /* of the file system; beyond half of it, blocks go; 0: unknown */
     uint64_t spare_bytes; /* the file can grow by this much before the disk is full; 0: unknown */

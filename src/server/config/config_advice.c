@@ -57,7 +57,9 @@ advise_on_readings(const struct config *c)
 static void
 advise_on_statistics(const struct topic_rule *rule)
 {
-    if (rule->statistics == TOPIC_STATISTICS_NO || str_starts(rule->filter, STR("$")))
+    bool has_points = str_starts(rule->filter, STR("$influx/"));
+    if (rule->statistics == TOPIC_STATISTICS_NO ||
+        (str_starts(rule->filter, STR("$")) && !has_points))
         return;
     if (!topic_rule_has_statistics(rule))
         tracef(TRACE_WARN,
@@ -66,10 +68,22 @@ advise_on_statistics(const struct topic_rule *rule)
                "to keep them, or 'statistics = no' if you mean that",
                STR_ARG(rule->filter), rule->retention_ms > 0 ? "retention" : "expire");
     else if (!rule->store)
-        tracef(rule->statistics == TOPIC_STATISTICS_YES ? TRACE_WARN : TRACE_INFO,
+        tracef(rule->statistics == TOPIC_STATISTICS_YES || has_points ? TRACE_WARN : TRACE_INFO,
                "[topic \"%.*s\"] has store = no, so its topics get no new statistics. To count "
                "their readings, use 'keep = 1' instead",
                STR_ARG(rule->filter));
+}
+
+static void
+advise_on_duration(const struct topic_rule *rule, const char *key, uint32_t seconds,
+                   uint64_t limit_ms)
+{
+    advise_on_minutes(key, seconds * UINT64_C(1000));
+    if (seconds * UINT64_C(1000) > limit_ms)
+        tracef(TRACE_WARN,
+               "[topic \"%.*s\"] cannot work: a section can only shorten the broker's option %s. "
+               "Raise that option, and give the other topics a shorter time",
+               STR_ARG(rule->filter), key);
 }
 
 /* Returns true if a third section decides for all topics that these two have in common. */
@@ -101,6 +115,10 @@ advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t la
         topic_rule_has_statistics(old) != topic_rule_has_statistics(rule))
         buf_sayf(&lines, "%s'statistics = %s'", lines.n > 0 ? " and " : "",
                  topic_rule_has_statistics(old) ? "yes" : "no");
+    if (topic_rule_has_statistics(rule) &&
+        ((old->readings_s > 0 && rule->readings_s == 0) ||
+         (old->statistics_s > 0 && rule->statistics == TOPIC_STATISTICS_UNSAID)))
+        buf_sayf(&lines, "%sthe time for statistics or readings", lines.n > 0 ? " and " : "");
     if (old->has_sender && !rule->has_sender && !rule->lacks_sender)
         buf_sayf(&lines, "%s'sender = yes'", lines.n > 0 ? " and " : "");
     if (lines.n > 0 && !is_overlap_taken(t, earlier, later))
@@ -132,6 +150,8 @@ advise_on_rule(const struct config *c, uint32_t index)
                STR_ARG(rule->filter), STR_ARG(c->topics.rule[later].filter));
         return;
     }
+    advise_on_duration(rule, "statistics", rule->statistics_s, c->statistics);
+    advise_on_duration(rule, "readings", rule->readings_s, c->readings);
     if (c->statistics > 0)
         advise_on_statistics(rule);
     if (!rule->store && (rule->keep > 0 || rule->retention_ms > 0))

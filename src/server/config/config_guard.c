@@ -268,7 +268,9 @@ keeps_less(const struct topic_rule *rule, const struct topic_rule *other)
     bool leaves_out = !topic_rule_has_statistics(rule) && topic_rule_has_statistics(other);
     return other->store && (!rule->store || leaves_out || is_lower(rule->keep, other->keep) ||
                             is_lower(rule->retention_ms, other->retention_ms) ||
-                            is_lower(rule->expire_s, other->expire_s));
+                            is_lower(rule->expire_s, other->expire_s) ||
+                            is_lower(rule->statistics_s, other->statistics_s) ||
+                            is_lower(rule->readings_s, other->readings_s));
 }
 
 /* The last matching rule counts, so a removed rule hands its topics to the rules above it. */
@@ -313,7 +315,8 @@ static void
 guard_rule_statistics(const struct guard *g, const struct topic_rule *old, uint32_t index)
 {
     struct topic_rule *rule = &g->fresh->topics.rule[index];
-    if (old->statistics == TOPIC_STATISTICS_UNSAID || rule->statistics != TOPIC_STATISTICS_UNSAID ||
+    if ((old->statistics == TOPIC_STATISTICS_UNSAID && old->readings_s == 0) ||
+        rule->statistics != TOPIC_STATISTICS_UNSAID ||
         topic_rule_has_statistics(old) == topic_rule_has_statistics(rule))
         return;
     char what[TOPIC_BYTES_MAX + 40];
@@ -325,6 +328,8 @@ guard_rule_statistics(const struct guard *g, const struct topic_rule *old, uint3
                     "write 'statistics = no' there");
     if (g->is_on) {
         rule->statistics             = old->statistics;
+        rule->statistics_s           = old->statistics_s;
+        rule->readings_s             = old->readings_s;
         g->fresh->topics.line[index] = 0;
     }
 }

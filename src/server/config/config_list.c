@@ -108,7 +108,15 @@ list_rule(struct lister *l, const struct topic_rule *rule, int line)
     }
     if (rule->has_sender)
         add_entry(l, STR("sender"), STR("yes"));
-    if (rule->statistics != TOPIC_STATISTICS_UNSAID)
+    if (rule->readings_s > 0) {
+        config_time_text(rule->readings_s * UINT64_C(1000), &l->value);
+        add_value(l, "readings");
+    }
+    if (rule->statistics_s > 0) {
+        config_time_text(rule->statistics_s * UINT64_C(1000), &l->value);
+        add_value(l, "statistics");
+    }
+    if (rule->statistics != TOPIC_STATISTICS_UNSAID && rule->statistics_s == 0)
         add_entry(l, STR("statistics"),
                   rule->statistics == TOPIC_STATISTICS_YES ? STR("yes") : STR("no"));
     if (rule->time_field[0] != '\0')

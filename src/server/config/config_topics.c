@@ -60,10 +60,14 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
         if (!expiry_read(text, &t->rule[number].expire_s))
             return "it " EXPIRY_TIMES;
     } else if (str_eq_nocase(str_of(name), STR("statistics"))) {
-        bool is_on;
-        if (!text_to_flag(text, &is_on))
-            return "it must be yes or no";
-        t->rule[number].statistics = is_on ? TOPIC_STATISTICS_YES : TOPIC_STATISTICS_NO;
+        bool is_on = true, is_flag = text_to_flag(text, &is_on);
+        t->rule[number].statistics_s = 0;
+        if (!is_flag && !expiry_read(text, &t->rule[number].statistics_s))
+            return "it must be yes or no, or a time such as 90d";
+        t->rule[number].statistics = is_on || !is_flag ? TOPIC_STATISTICS_YES : TOPIC_STATISTICS_NO;
+    } else if (str_eq_nocase(str_of(name), STR("readings"))) {
+        if (!expiry_read(text, &t->rule[number].readings_s))
+            return "it must be a time such as 7d";
     } else if (str_eq_nocase(str_of(name), STR("time-field"))) {
         if (text.n == 0 || text.n >= TIME_FIELD_BYTES)
             return "it must be a path of at most 63 bytes into a JSON body, such as last_seen";
@@ -87,7 +91,7 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
         t->has_senders |= t->rule[number].has_sender;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
         return "the settings of a topic are store, keep, retention and expire, and statistics, "
-               "time-field, time-zone, stale-after, counter and sender";
+               "readings, time-field, time-zone, stale-after, counter and sender";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }

@@ -130,6 +130,7 @@ static const struct api_field statistics[] = {
     {"hole_messages", "integer", "messages whose readings are still to be fetched from peers"},
     {"readings_bytes", "integer", "the part of the file that holds single readings"},
     {"readings_days", "integer", "for how long the options and the disk will keep those"},
+    {"readings_topics?", "string", "the filter of the topics that will lose readings first"},
     {"damaged_blocks", "integer", "blocks of readings that were found damaged"},
     {0},
 };

@@ -1,0 +1,229 @@
+/* forecast.c - says for how long the file will keep single readings.
+ *
+ * Each topic is assumed to add as much each day as on its last one, until its blocks, steps and
+ * hours have each reached their duration.  On the day on which that fills the file, some owner has
+ * to pay (room.c).  The forecast is the number of days for which this owner then has readings. */
+#include "history/store/keeper.h"
+
+#include <math.h>
+#include <stdio.h>
+
+enum {
+    EMPTY_FILE_BYTES = 80 << 10,
+    RATE_MS_MIN      = 60000, /* shorter times are a burst, and show no rate */
+    PROBED_SERIES    = 500,   /* of each owner */
+    CHANGE_PARTS     = 8,     /* a size has changed when it differs by one such part */
+};
+/* *Slack* is the ratio of the pages to their content.  A young file does not show it yet, so the
+ * usual ratio counts as if the file had this much more content. */
+#define USUAL_SLACK 1.25
+#define USUAL_BYTES 1e6
+
+/* ---- rates ---- */
+
+struct block_sum {
+    double      bytes, full_bytes; /* merging does not shrink the latter */
+    struct span times;
+};
+
+static struct block_sum
+sum_blocks(struct statistics *st, const struct kept_topic *t, int64_t day)
+{
+    struct block_sum sum = {0};
+    for (sqlite3_stmt *q = BIND(st, BLOCKS_SUM, day, t->messages.id, ROW_BYTES, STAGE_FULL);
+         keeper_next(st, q);)
+        sum = (struct block_sum){sqlite3_column_double(q, 0),
+                                 sqlite3_column_double(q, 1),
+                                 {sqlite3_column_int64(q, 2), sqlite3_column_int64(q, 3)}};
+    sum.times = span_common(sum.times, SPAN_ALL);
+    return sum;
+}
+
+/* Adds the daily rows of `weight` such series.  Until an hour has ended, a step stands for all. */
+static void
+probe_rows(struct statistics *st, const struct kept_series *s, struct span times, double weight)
+{
+    double *bytes = s->topic->day_bytes;
+    int64_t hours = time_index(time_min(times.until, st->state.closed_until_ms) - 1, HOUR_MS) -
+                    time_index(times.from, HOUR_MS) + 1;
+    if (hours <= 0) {
+        const struct summary v = rows_get(st, STEPS, s, time_index(times.from, STEP_MS));
+        weight *= v.count > 0 ? HOURS_A_DAY : 0;
+        bytes[STEPS] +=
+            weight * rows_weigh(STEPS, v.max, v.sum, 0) * (v.count > 1 ? STEPS_AN_HOUR : 1);
+        bytes[HOURS] += weight * rows_weigh(HOURS, v.max, v.sum, 1);
+        return;
+    }
+    weight *= (double)HOURS_A_DAY / (double)hours;
+    for (sqlite3_stmt *q = BIND(st, DAY_SIZES, time_index(times.from, DAY_MS), s->id);
+         keeper_next(st, q);) {
+        double step_count = fmax(0, fmin(sqlite3_column_double(q, 0), STEPS_AN_HOUR));
+        bytes[STEPS] += weight * rows_weigh_columns(STEPS, q) * step_count;
+        bytes[HOURS] += weight * rows_weigh_columns(HOURS, q);
+    }
+}
+
+/* The day before the last one is the better measure, because its blocks have been merged. */
+static void
+measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
+{
+    t->day_block_bytes = t->day_bytes[STEPS] = t->day_bytes[HOURS] = 0;
+    if (t->messages.last_day < day - 1)
+        return;
+    const struct block_sum last = sum_blocks(st, t, day), before = sum_blocks(st, t, day - 1);
+    bool             is_young = t->messages.first_day >= day - 1 && last.bytes > 2 * before.bytes;
+    struct block_sum sum      = is_young || (before.bytes == 0 && last.bytes > 0) ? last : before;
+    if (span_is_empty(sum.times))
+        sum.times = span_around((day - 1) * DAY_MS, DAY_MS);
+    const struct span whole    = span_around(sum.times.from, DAY_MS);
+    bool              has_rate = sum.times.until - sum.times.from >= RATE_MS_MIN;
+    if (time_max(t->messages.first_day, t->first_block_day) * DAY_MS < whole.from)
+        sum.times.from = whole.from;
+    sum.times.until    = time_max(sum.times.until, time_min(whole.until, st->state.aged_ms));
+    double days        = has_rate ? (double)(sum.times.until - sum.times.from) / DAY_MS : 1;
+    t->day_block_bytes = fmax(sum.bytes / days, last.full_bytes);
+    uint32_t stride    = 1 + t->owner->count[OWNED_SERIES] / PROBED_SERIES;
+    SERIES_EACH (s, t)
+        if (((uint64_t)s->id * UINT64_C(0x9e3779b97f4a7c15)) <= UINT64_MAX / stride)
+            probe_rows(st, s, sum.times, stride);
+}
+
+/* ---- the future ---- */
+
+/* Returns on how many of the coming days data grow that begin at `from_ms` and last `keep_ms`. */
+static double
+count_growing_days(const struct statistics *st, int64_t from_ms, int64_t keep_ms, double days)
+{
+    return fmax(0, fmin(days, (double)(from_ms + keep_ms - st->state.aged_ms) / DAY_MS));
+}
+
+/* Sets the usage of all owners to that after these days, and returns its sum.  Blocks and hours go
+ * a day at a time, so they last up to a day longer than their duration. */
+static double
+project_usage(struct statistics *st, double days)
+{
+    double total = room_sum_usage(st);
+    TOPICS_EACH (t, st) {
+        struct usage *u       = &t->owner->usage;
+        int64_t       keep_ms = lower_limit(st->state.keep_ms, t->rule.keep_ms);
+        int64_t       readings_ms =
+            time_min(keep_ms, lower_limit(st->state.readings_ms, t->rule.readings_ms));
+        int64_t from_ms = time_max(series_days(&t->messages).from, st->state.kept_from_ms);
+        double  growth =
+            t->day_bytes[HOURS] * count_growing_days(st, from_ms, keep_ms + DAY_MS, days);
+        growth += t->day_bytes[STEPS] *
+                  count_growing_days(st, time_max(from_ms, topic_steps_from(st, t)),
+                                     time_min(keep_ms + DAY_MS, STEPS_KEPT_MS), days);
+        growth += fmax(0, fmin(t->day_block_bytes * days,
+                               t->day_block_bytes * (double)(readings_ms + DAY_MS) / DAY_MS -
+                                   (double)t->block_bytes));
+        u->bytes += growth;
+        total += growth;
+        u->readings_ms = time_max(u->readings_ms, readings_ms);
+        u->day_block_bytes += t->day_block_bytes;
+        u->day_hour_bytes += t->day_bytes[HOURS];
+    }
+    return total;
+}
+
+/* Hours go a day at a time, so an owner that has lost some keeps a little room. */
+static void
+find_full_owners(struct statistics *st, double room)
+{
+    (void)project_usage(st, 0);
+    room_divide(st, room);
+    OWNERS_EACH(o, st)
+    {
+        const struct usage *u      = &o->usage;
+        bool                is_cut = o->from_ms[HOURS] > st->state.kept_from_ms;
+        o->has_no_room             = u->largest &&
+                         u->bytes - (double)u->block_bytes + (is_cut ? 2 * u->day_hour_bytes : 0) >=
+                             u->allowed_bytes &&
+                         !room_has_old_steps(st, o);
+    }
+}
+
+/* The owner with the fewest days of readings decides the forecast. */
+static void
+judge_owner(struct statistics *st, const struct owner *o, double growing_days)
+{
+    const struct usage *u    = &o->usage;
+    struct forecast    *f    = &st->forecast;
+    double              days = fmax(0, (double)st->state.aged_ms / DAY_MS - (double)u->first_day);
+    if (u->day_block_bytes > 0)
+        days = fmin(days, (double)u->block_bytes / u->day_block_bytes);
+    double wanted_days = (double)u->readings_ms / DAY_MS;
+    days               = o->has_no_room ? 0 : fmin(round(days + growing_days), floor(wanted_days));
+    if (f->room == ROOM_NONE || (!o->has_no_room && days >= (double)f->days))
+        return;
+    f->days                 = (uint64_t)days;
+    f->room                 = o->has_no_room                                  ? ROOM_NONE
+                              : growing_days < 1 && days < floor(wanted_days) ? ROOM_SHORT
+                                                                              : f->room;
+    const struct str prefix = owners_prefix(u->largest->name);
+    if (st->owners.house.next && prefix.n + 1 < sizeof f->topics)
+        snprintf(f->topics, sizeof f->topics, "%.*s#", STR_ARG(prefix));
+}
+
+static void
+predict(struct statistics *st)
+{
+    struct forecast *f    = &st->forecast;
+    double           used = room_sum_usage(st);
+    double slack = ((double)(st->file_bytes - EMPTY_FILE_BYTES) + USUAL_SLACK * USUAL_BYTES) / (used + USUAL_BYTES);
+    int64_t free_bytes = f->limit > 0 ? f->limit - st->file_bytes : FAR_MS;
+    find_full_owners(st, fmax(0, used + (double)free_bytes / slack));
+    double  room       = fmax(0, used + (double)lower_limit(free_bytes, f->spare_bytes) / slack);
+    int64_t longest_ms = st->first_topic ? 0 : time_min(st->state.readings_ms, st->state.keep_ms);
+    OWNERS_EACH(o, st)
+    longest_ms   = time_max(longest_ms, o->usage.readings_ms);
+    f->room      = forecast_has_no_room(st, NULL) ? ROOM_NONE : ROOM_ENOUGH;
+    f->days      = f->room == ROOM_NONE ? 0 : (uint64_t)(longest_ms / DAY_MS);
+    f->topics[0] = '\0';
+    double low = 0, high = (double)longest_ms / DAY_MS;
+    for (bool fills = project_usage(st, high) > room; fills && high - low > (1 + low) / 64;) {
+        double middle                                      = (low + high) / 2;
+        *(project_usage(st, middle) > room ? &high : &low) = middle;
+    }
+    (void)project_usage(st, high);
+    room_divide(st, room);
+    OWNERS_EACH(o, st)
+    if (o->usage.largest && (o->has_no_room || o->usage.bytes > o->usage.allowed_bytes))
+        judge_owner(st, o, low);
+}
+
+static bool
+has_changed(int64_t before, int64_t now)
+{
+    return time_max(now - before, before - now) > before / CHANGE_PARTS;
+}
+
+void
+forecast_update(struct statistics *st)
+{
+    struct forecast *f = &st->forecast;
+    int64_t hour = time_index(st->state.aged_ms, HOUR_MS);
+    if (hour != f->hour || has_changed(f->block_bytes, st->block_bytes)) {
+        int64_t day = 1 - FAR_MS / DAY_MS;
+        TOPICS_EACH (t, st)
+            day = time_max(day, time_min(t->messages.last_day, time_index(hour, HOURS_A_DAY)));
+        TOPICS_EACH (t, st)
+            measure_topic(st, t, day);
+        f->hour        = hour;
+        f->block_bytes = st->block_bytes;
+    } else if (f->file_bytes == st->file_bytes && f->limit == room_limit_bytes(st) &&
+               !has_changed(f->spare_bytes, (int64_t)st->settings.spare_bytes)) {
+        return;
+    }
+    f->file_bytes  = st->file_bytes;
+    f->limit       = room_limit_bytes(st);
+    f->spare_bytes = (int64_t)st->settings.spare_bytes;
+    predict(st);
+}
+
+bool
+forecast_has_no_room(const struct statistics *st, const struct kept_topic *t)
+{
+    int64_t limit = room_limit_bytes(st);
+    return limit > 0 && (limit <= EMPTY_FILE_BYTES || (t && t->owner->has_no_room));
+}

@@ -1,0 +1,328 @@
+/* Databases and a house share one file.  Each keeps its part of the bytes and of the series, and
+ * the forecast says what then happens. */
+#include "history/decode/influx_topic.h"
+#include "tests/long_test.h"
+#include "tests/readings_kit.h"
+
+#define SERVERS "$influx/servers/autogen/cpu/host="
+#define GARDEN "$influx/garden/autogen/soil/bed="
+#define METER "meter/"
+#define SERVER_ROWS "FROM statistics WHERE topic = '" SERVERS "0' AND field = 'a' AND seconds = "
+
+static uint64_t    last_seq;
+static struct prng noise = {1};
+
+/* Gives some topics two random readings at each interval within the times. */
+static void
+write_readings(struct site *f, const char *prefix, int topic_count, struct span times,
+               int64_t interval_ms)
+{
+    for (int64_t ms = times.from; ms < times.until; ms += interval_ms)
+        for (int i = 0; i < topic_count; i++) {
+            char topic[64];
+            snprintf(topic, sizeof topic, "%s%d", prefix, i);
+            struct reading readings[] = {
+                {.field = STR("a"), .number = (double)(prng_next(&noise) % 1000000) / 7},
+                {.field = STR("b"), .number = (double)(prng_next(&noise) % 100)}};
+            last_seq++;
+            struct sample s = {.ms         = ms,
+                               .message_ms = ms,
+                               .id         = {1, last_seq},
+                               .lamport    = last_seq,
+                               .is_point   = influx_topic_has_prefix(str_of(topic)),
+                               .count      = 2,
+                               .reading    = readings};
+            (void)count_sample(f->st, str_of(topic), &s, SAMPLE_NEW);
+        }
+}
+
+static struct span
+days_ago(int64_t from, int64_t until)
+{
+    return (struct span){START_MS - from * DAY_MS, START_MS - until * DAY_MS};
+}
+
+static size_t
+count_samples(struct site *f, const char *topic, struct span times)
+{
+    struct samples list = {0};
+    site_scan(f, topic, times, &list);
+    size_t found = list.count;
+    samples_fini(&list);
+    return found;
+}
+
+static void
+shrink_file(struct site *f, uint64_t percent)
+{
+    site_restart(f);
+    site_commit(f);
+    f->settings.bytes_max = statistics_status(f->st).file_bytes * percent / 100;
+    site_restart(f);
+    assert_in_range(statistics_status(f->st).file_bytes, 1, f->settings.bytes_max);
+}
+
+/* Makes the file look as if an earlier release had run on it, so that the rows are counted anew. */
+static void
+check_sizes_of_rows(struct site *f, const char *topic)
+{
+    sqlite3 *db;
+    site_commit(f);
+    const struct owner before = *owners_find(f->st, str_of(topic));
+    site_stop(f);
+    assert_int_equal(sqlite3_open(f->path, &db), SQLITE_OK);
+    assert_int_equal(
+        sqlite3_exec(db, "UPDATE statistics_state SET value = value - 1 WHERE name = 'aged_ms'",
+                     NULL, NULL, NULL),
+        SQLITE_OK);
+    sqlite3_close(db);
+    site_restart(f);
+    assert_true(sqlite3_stmt_status(f->st->sql[HOURS_SIZES], SQLITE_STMTSTATUS_RUN, false) > 0);
+    for (int table = 0; table < ROW_TABLES; table++)
+        assert_int_equal(owners_find(f->st, str_of(topic))->row_bytes[table],
+                         before.row_bytes[table]);
+}
+
+/* ---- bytes ---- */
+
+/* Broken if many small topics pushed out the larger topic of a small owner, or its rows, or if old
+ * steps outlasted the last day of readings. */
+static void
+the_largest_database_pays_with_steps_then_readings_then_hours(void **state)
+{
+    const char *others = "SELECT count(*) FROM statistics WHERE topic NOT LIKE '%servers%'";
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    write_readings(&f, METER, 1, days_ago(300, 299), 20000);
+    write_readings(&f, GARDEN, 1, days_ago(20, 19), 60000);
+    write_readings(&f, SERVERS, 10, days_ago(20, 0), 4 * STEP_MS);
+    int64_t other_count = site_query(&f, others);
+
+    shrink_file(&f, 70);
+    assert_int_equal(count_samples(&f, SERVERS "0", days_ago(1, 0)), 72);
+    assert_in_range(site_query(&f, "SELECT count(*) " SERVER_ROWS "300"), 72, 15 * 72);
+    assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 20 * 24);
+    assert_string_equal(statistics_status(f.st).readings_topics, "$influx/servers/#");
+    check_sizes_of_rows(&f, SERVERS);
+
+    shrink_file(&f, 45);
+    assert_int_equal(count_samples(&f, SERVERS "0", SPAN_ALL), 0);
+    assert_in_range(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 24, 15 * 24);
+    assert_int_equal(statistics_status(f.st).room, ROOM_NONE);
+    assert_false(forecast_has_no_room(f.st, catalog_topic(f.st, STR(METER "0"))));
+    assert_int_equal(count_samples(&f, METER "0", SPAN_ALL), 4320);
+    assert_int_equal(count_samples(&f, GARDEN "0", SPAN_ALL), 1440);
+    assert_int_equal(site_query(&f, others), other_count);
+    check_sizes_of_rows(&f, SERVERS);
+    site_close(&f);
+}
+
+/* Broken if the others paid once the owner that fills the disk has nothing left but its hours. */
+static void
+a_large_house_leaves_a_database_its_half(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    write_readings(&f, GARDEN, 1, days_ago(300, 299), 20000);
+    write_readings(&f, METER, 5, days_ago(100, 60), HOUR_MS);
+    site_commit(&f);
+    f.settings.disk_bytes = statistics_status(f.st).file_bytes;
+    site_wait(&f, 0);
+    assert_int_equal(count_samples(&f, METER "0", SPAN_ALL), 0);
+    assert_int_equal(count_samples(&f, GARDEN "0", SPAN_ALL), 4320);
+    assert_string_equal(statistics_status(f.st).readings_topics, "#");
+    site_close(&f);
+}
+
+/* ---- series ---- */
+
+/* Returns the number of series that the prefix gets before the first refusal. */
+static int
+take_series(struct site *f, const char *prefix, int count_max)
+{
+    char topic[64], field[16];
+    for (int i = 0; i < count_max; i++) {
+        snprintf(topic, sizeof topic, "%s%d", prefix, i / 50);
+        snprintf(field, sizeof field, "f%d", i % 50);
+        catalog_make_room(f->st, str_of(topic));
+        if (!catalog_admit(f->st, str_of(topic), str_of(field), 50))
+            return i;
+    }
+    return count_max;
+}
+
+/* Broken if one owner took the last series, or lost some of its own to another. */
+LONG_TEST(the_last_tenth_of_the_series_is_for_small_owners);
+static void
+the_last_tenth_of_the_series_is_for_small_owners(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    assert_int_equal(take_series(&f, "$influx/a/autogen/m", 100000), 90000);
+    site_restart(&f);
+    assert_int_equal(take_series(&f, "$influx/a/other/m", 1), 0);
+    assert_int_equal(take_series(&f, "$influx/b/autogen/m", 4000), 4000);
+    assert_int_equal(take_series(&f, METER, 10000), 6000);
+    assert_int_equal(statistics_status(f.st).series_count, STATISTICS_SERIES_MAX);
+    site_close(&f);
+
+    site_open(&f, 400);
+    assert_int_equal(take_series(&f, METER, 85000), 85000);
+    assert_int_equal(take_series(&f, "$influx/a/autogen/m", 10000), 10000);
+    assert_int_equal(take_series(&f, "lamp/", 1), 0);
+    assert_int_equal(take_series(&f, "$influx/b/autogen/m", 10000), 5000);
+    assert_int_equal(statistics_status(f.st).series_count, STATISTICS_SERIES_MAX);
+    site_close(&f);
+}
+
+/* ---- durations ---- */
+
+static void
+set_durations(struct site *f, uint32_t readings_days, uint32_t statistics_days)
+{
+    const struct topic_rule rule = {STR("$influx/servers/#"), true,
+                                    .readings_s   = readings_days * 86400,
+                                    .statistics_s = statistics_days * 86400};
+    blob_drop(f->settings.rules);
+    f->settings.rules = reading_rules_new(&rule, 1);
+    site_wait(f, 0);
+}
+
+/* Broken if a section's durations reached other topics, or if a slip or a wrong clock removed data.
+ */
+static void
+a_section_shortens_the_life_of_its_topics(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    f.settings.shrinks_at_once = false;
+    write_readings(&f, SERVERS, 2, days_ago(20, 15), HOUR_MS);
+    write_readings(&f, SERVERS, 1, days_ago(15, 0), HOUR_MS);
+    write_readings(&f, GARDEN, 1, days_ago(20, 0), HOUR_MS);
+    set_durations(&f, 3, 10);
+    site_wait(&f, DAY_MS - 1);
+    site_restart(&f);
+    assert_int_equal(count_samples(&f, SERVERS "0", SPAN_ALL), 20 * 24);
+    site_wait(&f, 1);
+    for (int jumps = 0; jumps < 2; jumps++, f.now.wall.ms += 100 * DAY_MS) {
+        site_wait(&f, HOUR_MS);
+        write_readings(&f, SERVERS, 2, days_ago(12, 11), HOUR_MS);
+        assert_int_equal(count_samples(&f, SERVERS "0", SPAN_ALL), 2 * 24);
+        assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 9 * 24);
+        assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "300"), 9 * 24);
+        assert_null(catalog_topic(f.st, STR(SERVERS "1")));
+        assert_int_equal(count_samples(&f, GARDEN "0", SPAN_ALL), 20 * 24);
+    }
+    check_sizes_of_rows(&f, SERVERS);
+    site_close(&f);
+}
+
+/* ---- the forecast ---- */
+
+struct load {
+    int      topic_count;
+    int64_t  interval_ms;
+    uint64_t bytes_max;
+};
+
+static void
+run_hours(struct site *f, struct load load, int64_t hours)
+{
+    const struct span times = {f->now.wall.ms, f->now.wall.ms + hours * HOUR_MS};
+    for (int64_t ms = times.from; ms < times.until; ms += STEP_MS) {
+        f->now.wall.ms += STEP_MS;
+        f->now.boot_ms += STEP_MS;
+        if (ms % time_max(load.interval_ms, STEP_MS) == 0)
+            write_readings(f, SERVERS, load.topic_count, span_around(ms, STEP_MS),
+                           load.interval_ms);
+    }
+    write_readings(f, METER, 1, times, HOUR_MS);
+    site_wait(f, 0);
+    site_commit(f);
+}
+
+static void
+assert_within_a_fifth(uint64_t forecast_days, double days)
+{
+    print_message("forecast %d days, kept %.1f\n", (int)forecast_days, days);
+    assert_true((double)forecast_days >= 0.8 * days && (double)forecast_days <= 1.2 * days);
+}
+
+/* Compares the forecasts after 6 hours and after 3 days with the day of the first loss, and that of
+ * a full file with the readings that it has. */
+static void
+check_forecast(struct load load)
+{
+    struct site f;
+    site_open(&f, 400);
+    f.settings.bytes_max = load.bytes_max;
+    run_hours(&f, load, 6);
+    uint64_t early_days = statistics_status(f.st).readings_days;
+    for (int i = 0; i < 11; i++)
+        run_hours(&f, load, 6);
+    site_restart(&f);
+    uint64_t later_days = statistics_status(f.st).readings_days;
+    while (f.st->state.cut_until_ms == 0)
+        run_hours(&f, load, 12);
+    assert_within_a_fifth(early_days, (double)(f.now.wall.ms - START_MS) / DAY_MS);
+    assert_within_a_fifth(later_days, (double)(f.now.wall.ms - START_MS) / DAY_MS);
+    for (int i = 0; i < 8; i++)
+        run_hours(&f, load, 12);
+    assert_within_a_fifth(statistics_status(f.st).readings_days,
+                          (double)count_samples(&f, SERVERS "0", SPAN_ALL) *
+                              (double)load.interval_ms / DAY_MS);
+    site_close(&f);
+}
+
+/* Broken if the forecast left out the steps, which are most of this file. */
+static void
+the_forecast_counts_rows(void **state)
+{
+    (void)state;
+    check_forecast((struct load){4, 60000, 3 << 20});
+}
+
+/* Broken if the forecast took the first hours for a day, or let steps grow beyond their 30 days. */
+LONG_TEST(the_forecast_holds_for_fast_and_slow_topics);
+static void
+the_forecast_holds_for_fast_and_slow_topics(void **state)
+{
+    (void)state;
+    check_forecast((struct load){3, 10000, 5 << 20});
+    check_forecast((struct load){4, STEP_MS, 6 << 20});
+    check_forecast((struct load){10, HOUR_MS, 3 << 20});
+}
+
+/* Broken if the forecast ignored the durations with which the operator has answered it. */
+static void
+shorter_durations_end_the_shortage(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    f.settings.bytes_max = 6 << 20;
+    run_hours(&f, (struct load){.topic_count = 4, .interval_ms = 60000}, 6);
+    assert_in_range(statistics_status(f.st).readings_days, 10, 50);
+    set_durations(&f, 3, 10);
+    assert_int_equal(statistics_status(f.st).readings_days, 400);
+    site_close(&f);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_largest_database_pays_with_steps_then_readings_then_hours),
+        cmocka_unit_test(a_large_house_leaves_a_database_its_half),
+        cmocka_unit_test(the_last_tenth_of_the_series_is_for_small_owners),
+        cmocka_unit_test(a_section_shortens_the_life_of_its_topics),
+        cmocka_unit_test(the_forecast_counts_rows),
+        cmocka_unit_test(the_forecast_holds_for_fast_and_slow_topics),
+        cmocka_unit_test(shorter_durations_end_the_shortage),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
