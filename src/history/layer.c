@@ -16,6 +16,30 @@ create_state(struct server *s)
 }
 
 static enum err
+check_options(const struct server *s, struct buf *problem)
+{
+    const struct config *c = s->config;
+    for (uint32_t i = 0; i < c->topics.count; i++) {
+        const struct topic_rule *rule = &c->topics.rule[i];
+        const char              *need = NULL;
+        if (s->engine != &engine_embedded)
+            need = "the engine embedded, since jetstream keeps no readings: remove the line";
+        else if (!str_starts(rule->filter, STR(INFLUX_TOPIC_PREFIX)))
+            need = "a filter such as $influx/DATABASE/#: for other topics, use keep = 1";
+        else if (c->readings == 0 || c->statistics == 0)
+            need = "the option readings, which keeps the points: set it at all brokers";
+        else if (!rule->store || rule->statistics == TOPIC_STATISTICS_NO)
+            need = "statistics, which keep the points: remove store = no and statistics = no";
+        if (rule->omits_lines && need) {
+            buf_sayf(problem, "[topic \"%.*s\"]: messages = no needs %s", STR_ARG(rule->filter),
+                     need);
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}
+
+static enum err
 load_files(struct server *s, struct buf *problem)
 {
     enum err e = statistician_open(s, problem);
@@ -61,6 +85,7 @@ const struct layer history_layer = {
     .name             = "history",
     .routes           = &history_routes,
     .create           = create_state,
+    .check_options    = check_options,
     .prepare_folder   = statistician_unpack_backup,
     .load             = load_files,
     .start            = commit_start,

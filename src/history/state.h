@@ -13,6 +13,7 @@ struct history_state {
     struct created_databases created_databases;
     struct query_budget     *queries;
     int64_t                  point_time_ns; /* the last result of server_take_point_time_ns() */
+    bool                     has_warned_of_points; /* that no statistics keep */
 
     /* For history_find_fault(), whose calls count the seconds. */
     uint64_t watched_s, lost_count, loss_until_s;

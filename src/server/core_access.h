@@ -37,6 +37,10 @@ bool server_drop_if_deleted(struct server *s, const struct record *r);
 
 /* Calls store_hold() on the store's thread. */
 void server_hold_log(struct server *s, uint64_t lsn);
+/* Does the same for store_settle_writes(), with a copy of the vector. */
+void server_settle_writes(struct server *s, const struct vector *settled);
+/* Returns true if the last round of erasing has left packed writes in the log. */
+bool server_has_packed_writes(const struct server *s);
 
 /* Reads the newest message of each topic that `filters` match, in pieces between the commits.
  * Deleted and expired messages are among them.  Begin with `slot` at 0. */

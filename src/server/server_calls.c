@@ -2,6 +2,7 @@
 #include "server/access/access.h"
 
 #include "base/check.h"
+#include "core/types/types_points.h"
 #include "core/gossip/gossip.h"
 #include "core/log/journal.h"
 #include "core/members/roster.h"
@@ -140,9 +141,10 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
     uint32_t       came    = (uint32_t)loop_turns(s->loop)->woke_us;
     if (!topic_is_internal(args->topic) && !conn_may_publish(c, args->topic))
         return ERR_DENIED;
-    if (conn_is_stopped(c) && !topic_is_internal(args->topic))
+    bool is_record = topic_is_internal(args->topic) && !str_eq(args->topic, STR(POINTS_TOPIC));
+    if (conn_is_stopped(c) && !is_record)
         return ERR_REFUSED;
-    bool is_message = !topic_is_internal(args->topic) || args->is_delayed;
+    bool is_message = !is_record || args->is_delayed;
     if (is_message && client_rate_holds(c))
         return ERR_BUSY;
     size_t             bytes = args->topic.n + args->headers.n + args->body.n;

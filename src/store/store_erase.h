@@ -31,6 +31,12 @@ void store_hold(struct store *s, uint64_t lsn);
  * beyond its size, or megabytes are waiting under `keep`. */
 bool store_is_hold_overdue(const struct store *s);
 
+/* Lets the packed writes (core/types/types_points.h) that the vector covers expire.  The store
+ * takes over the vector's memory. */
+void store_settle_writes(struct store *s, struct vector settled);
+/* Returns true if a round has found a packed write that the last such vector does not cover. */
+bool store_has_unsettled_writes(const struct store *s);
+
 /* All deletions that the broker knows.  A zeroed struct stands for none. */
 struct store_deletions {
     const void *ctx;     /* an immutable blob, or NULL; the store keeps a reference */

@@ -214,6 +214,7 @@ struct store {
     struct streams streams;
     struct ages    ages;
     struct survey  survey;
+    struct wall    crowding_at; /* of the next look of retention/store_crowding.h */
     uint64_t       probes;
     uint64_t       standing, standing_from, standing_upto, supplied_count; /* store_retained.c */
 

@@ -13,6 +13,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (influx_topic_parse(input, room, &key))
         CHECK(influx_topic_build(&out, &key) && str_eq(buf_str(&out), input));
     kit_describe_lines(input, &out);
+    (void)kit_count_packed(input);
     buf_fini(&out);
     return 0;
 }

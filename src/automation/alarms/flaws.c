@@ -21,6 +21,17 @@ is_never_stored(const struct config *config, struct str filter)
 }
 
 static bool
+has_no_messages(const struct config *config, struct str filter)
+{
+    for (uint32_t i = config->topics.count; i-- > 0;) {
+        const struct topic_rule *rule = &config->topics.rule[i];
+        if ((rule->omits_lines ? filter_covers : filter_overlaps)(rule->filter, filter))
+            return rule->omits_lines;
+    }
+    return false;
+}
+
+static bool
 find_topic_flaw(const struct config *config, bool needs_store, struct str filter,
                 struct buf *advice)
 {
@@ -31,6 +42,11 @@ find_topic_flaw(const struct config *config, bool needs_store, struct str filter
     else if (str_starts(filter, STR("$share/")))
         buf_sayf(advice,
                  "a section cannot join a shared subscription: leave out $share/ and the group");
+    else if (has_no_messages(config, filter))
+        buf_sayf(advice,
+                 "'%.*s' has messages = no, so no section sees its points: add a later [topic] "
+                 "section with messages = yes for it",
+                 STR_ARG(filter));
     else if (needs_store && is_never_stored(config, filter))
         buf_sayf(advice,
                  "'%.*s' is never stored, so the section forgets it at each start, and misses "

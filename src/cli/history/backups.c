@@ -39,6 +39,11 @@ add_statistics(struct data_file *from, const char *statistics, const struct new_
     from->has_lost_rows =
         is_left_out || has_lost_blocks || found.faults > 0 || bundle_may_lack_rows(statistics);
     progress_clear(&from->progress);
+    if (from->omits_readings && outline_has_packed_writes(to->temp))
+        fprintf(stderr,
+                "hearsay %s: warning: with --no-readings, the copy lacks the points of databases "
+                "with messages = no, and has only their sums\n",
+                to->command);
     if (from->has_lost_rows)
         fprintf(stderr,
                 "hearsay %s: warning: '%s' %s. Keep your earlier backups, and check the disk\n",

@@ -10,7 +10,8 @@ topic_rule_has_statistics(const struct topic_rule *rule)
 {
     if (rule->statistics != TOPIC_STATISTICS_UNSAID)
         return rule->statistics == TOPIC_STATISTICS_YES;
-    return rule->readings_s > 0 || (rule->retention_ms == 0 && rule->expire_s == 0);
+    return rule->omits_lines || rule->readings_s > 0 ||
+           (rule->retention_ms == 0 && rule->expire_s == 0);
 }
 
 #endif

@@ -15,8 +15,8 @@
 
 #include "base/buf.h"
 #include "base/limits.h"
+#include "core/types/types_points.h"
 
-#define INFLUX_TOPIC_PREFIX "$influx/"
 #define INFLUX_DEFAULT_POLICY "autogen"
 #define INFLUX_TIME_HEADER "meta-time-ns: "
 

@@ -19,6 +19,7 @@ struct offered_point {
     struct offered_field *field;
     uint32_t              field_count;
     bool                  is_refused;
+    bool is_packed; /* the body has the values for a packed write, instead of JSON */
 };
 
 struct offer {

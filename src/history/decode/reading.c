@@ -269,6 +269,7 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         to->counter                   = str_copy(&text, str_of(from->counter));
         to->is_counted                = topic_rule_has_statistics(from);
         to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
+        to->omits_lines               = from->omits_lines;
         to->stale_after_ms            = from->stale_after_s * INT64_C(1000);
         to->keep_ms                   = from->statistics_s * INT64_C(1000);
         to->readings_ms               = from->readings_s * INT64_C(1000);

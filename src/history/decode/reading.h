@@ -48,6 +48,7 @@ struct reading_rule {
     struct str filter, time_field;
     bool       is_counted;      /* the topic has statistics */
     bool       outlasts_expiry; /* its readings stay when their messages expire */
+    bool       omits_lines;     /* /write packs its lines (packed_write.h) */
 
     const struct zone *zone; /* of the times that name none; NULL: that of the process */
     int64_t stale_after_ms;  /* a value holds for at most this long; 0: until the next reading */

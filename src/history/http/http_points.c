@@ -1,11 +1,12 @@
 #include "history/http/http_points.h"
 
+#include "base/blob.h"
 #include "base/mem.h"
 #include "front/access.h"
 #include "front/http/gzip.h"
 #include "history/server/offers.h"
 #include "front/render.h"
-#include "history/decode/line_protocol.h"
+#include "history/decode/packed_write.h"
 #include "history/decode/reading.h"
 #include "history/http/routes.h"
 
@@ -39,6 +40,10 @@ struct http_points {
     int64_t            now_ns;
     uint32_t           published_count, unanswered_count; /* the first is of the slice */
 
+    struct reading_rules *packing_rules; /* NULL: all lines become messages */
+    struct write_packer   packer;        /* collects the points of several slices */
+    struct buf            sealed;        /* a packed write that the log has yet to take */
+
     uint32_t            parsed_count, malformed_count, dropped_count;
     bool                is_denied; /* for some line */
     struct buf          malformed; /* quotes the first of those lines */
@@ -55,6 +60,9 @@ free_write(struct http_points *w)
     buf_fini(&w->packed);
     buf_fini(&w->text);
     buf_fini(&w->malformed);
+    buf_fini(&w->sealed);
+    packed_write_discard(&w->packer);
+    blob_drop(w->packing_rules);
     mem_free(w->offer.point);
     mem_free(w);
 }
@@ -73,7 +81,8 @@ static size_t
 count_kept_bytes(const struct http_conn *h)
 {
     const struct http_points *w = h->call_state;
-    return w->packed.n + w->text.n + w->slice_bytes;
+    return w->packed.n + w->text.n + w->slice_bytes + w->packer.names.n + w->packer.values.n +
+           w->sealed.n;
 }
 
 /* ---- lines ---- */
@@ -126,7 +135,11 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
         w->is_denied = true;
     }
     size_t topic_bytes = scratch->n;
-    if (!why)
+    bool   is_packed   = !why && w->packing_rules &&
+                     reading_rules_find(w->packing_rules, buf_str(scratch)).omits_lines;
+    if (is_packed)
+        packed_write_make_values(p, scratch);
+    else if (!why)
         line_make_body(p, scratch);
     if (scratch->n - topic_bytes > READING_BODY_BYTES_MAX ||
         scratch->n - topic_bytes > server_facts(conn_server(c))->message_bytes) {
@@ -148,9 +161,10 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
         message.n + sizeof *w->offer.point + p->field_count * sizeof(struct offered_field);
     struct offered_point *point = &w->offer.point[w->offer.count++];
 
-    *point = (struct offered_point){.topic   = str_cut(message, 0, topic_bytes),
-                                    .body    = str_cut(message, topic_bytes, message.n),
-                                    .time_ns = p->has_time ? p->time_ns : w->now_ns};
+    *point = (struct offered_point){.topic     = str_cut(message, 0, topic_bytes),
+                                    .body      = str_cut(message, topic_bytes, message.n),
+                                    .time_ns   = p->has_time ? p->time_ns : w->now_ns,
+                                    .is_packed = is_packed};
 
     point->field = arena_take(&p->arena, p->field_count * sizeof *point->field);
     for (const struct line_field *f = p->field; f < p->field + p->field_count; f++)
@@ -242,27 +256,61 @@ on_offered(struct offer *offer, struct conn *c)
         conn_again(c);
 }
 
-/* Returns false if the log is busy. */
+/* This function and the next two return false if the log is busy. */
+static bool
+publish_message(struct conn *c, struct http_points *w, const struct publish_args *message)
+{
+    enum err e = server_publish(c, message, HTTP_REF_CALL);
+    if (e != ERR_OK && e != ERR_BUSY)
+        w->failure = http_publish_problem(c, e);
+    w->unanswered_count += e == ERR_OK;
+    return e != ERR_BUSY;
+}
+
+static bool
+publish_sealed(struct conn *c, struct http_points *w, struct buf *headers)
+{
+    if (w->sealed.n == 0 || w->failure.status != 0)
+        return true;
+    buf_reset(headers);
+    render(headers, STR(POINTS_FILTER_HEADER INFLUX_TOPIC_PREFIX));
+    influx_topic_add_name(headers, w->parser.key.database);
+    render(headers, STR("/#\n"));
+    const struct publish_args message = {STR(POINTS_TOPIC), buf_str(headers), buf_str(&w->sealed),
+                                         .keep = true};
+    if (!publish_message(c, w, &message))
+        return false;
+    buf_reset(&w->sealed);
+    return true;
+}
+
 static bool
 publish_slice(struct conn *c, struct http_points *w, struct buf *headers)
 {
     for (; w->published_count < w->offer.count && w->failure.status == 0; w->published_count++) {
         const struct offered_point *p = &w->offer.point[w->published_count];
+        if (!publish_sealed(c, w, headers))
+            return false;
         w->dropped_count += p->is_refused;
         if (p->is_refused)
             continue;
+        if (p->is_packed) {
+            if (packed_write_add(&w->packer, p))
+                packed_write_seal(&w->packer, &w->sealed);
+            continue;
+        }
         buf_reset(headers);
         render(headers, p->time_ns < 0 ? STR(INFLUX_TIME_HEADER "-") : STR(INFLUX_TIME_HEADER));
         render_u64(headers, (uint64_t)(p->time_ns < 0 ? -p->time_ns : p->time_ns));
         render(headers, STR("\n"));
-        enum err e = server_publish(
-            c, &(struct publish_args){p->topic, buf_str(headers), .body = p->body}, HTTP_REF_CALL);
-        if (e == ERR_BUSY)
+        if (!publish_message(c, w,
+                             &(struct publish_args){p->topic, buf_str(headers), .body = p->body}))
             return false;
-        if (e != ERR_OK)
-            w->failure = http_publish_problem(c, e);
-        w->unanswered_count += e == ERR_OK;
     }
+    if (!has_more_lines(w))
+        packed_write_seal(&w->packer, &w->sealed);
+    if (!publish_sealed(c, w, headers))
+        return false;
     const struct str reason = buf_str(w->offer.refusal.n > 0 ? &w->offer.refusal : &w->malformed);
     server_note_refused_readings(conn_server(c), w->offer.over_limit_count,
                                  str_cut(reason, 0, str_index(reason, '\n')));
@@ -472,9 +520,10 @@ http_points(struct conn *c, struct http_conn *h, const struct http_ask *ask)
             http_header_find(&ask->request->headers, STR("Content-Encoding"), &coding) &&
             str_eq_nocase(coding, STR("gzip"));
         render(is_packed ? &w->packed : &w->text, ask->body);
-        w->gzip   = is_packed ? gzip_new(buf_str(&w->packed)) : NULL;
-        w->phase  = is_packed ? WRITE_CHECKING : WRITE_PARSING;
-        w->now_ns = time_floor(server_take_point_time_ns(conn_server(c)), w->parser.unit_ns);
+        w->gzip          = is_packed ? gzip_new(buf_str(&w->packed)) : NULL;
+        w->phase         = is_packed ? WRITE_CHECKING : WRITE_PARSING;
+        w->now_ns        = time_floor(server_take_point_time_ns(conn_server(c)), w->parser.unit_ns);
+        w->packing_rules = server_keep_packing_rules(conn_server(c));
     }
     continue_write(c, h);
     return ERR_OK;

@@ -166,7 +166,8 @@ void
 statistician_on_frame(struct server *s, const struct addr *from, struct str text)
 {
     struct filling *f = s->statistician->filling;
-    if (fetching_take_frame(s, from, text) || f->received_count >= MEMBERS_MAX)
+    if (fetching_take_frame(s, from, text) || settling_take_frame(s, from, text) ||
+        f->received_count >= MEMBERS_MAX)
         return;
     struct received *r = mem_new(sizeof *r);
     r->from            = *from;

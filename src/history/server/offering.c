@@ -3,6 +3,7 @@
 #include "history/server/statistician_private.h"
 
 #include "base/mem.h"
+#include "base/trace.h"
 #include "history/server/offers.h"
 #include "history/store/admit.h"
 #include "history/state.h"
@@ -34,6 +35,12 @@ enum err
 server_offer_points(struct conn *c, struct offer *offer, offer_done *done)
 {
     struct server *s = conn_server(c);
+    if (!statistician_is_on(s) && !s->history->has_warned_of_points) {
+        s->history->has_warned_of_points = true;
+        tracef(TRACE_WARN, "statistics: this broker has none, so the points of /write last only as "
+                           "long as their messages. The option readings keeps them, with the "
+                           "engine embedded");
+    }
     if (!statistician_is_on(s) || statistician_is_paused(s) || s->life == LIFE_CLOSED)
         return ERR_OK;
     if (s->statistician->client_job_count >= CLIENT_JOBS_MAX / 2) {

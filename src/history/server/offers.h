@@ -5,6 +5,7 @@
 #include "history/decode/offer.h"
 
 struct conn;
+struct reading_rules;
 struct server;
 
 /* `c` is NULL if the connection is closing, or has closed. */
@@ -21,6 +22,10 @@ MUST_USE enum err server_offer_points(struct conn *c, struct offer *offer, offer
 /* Counts readings that a limit has kept from reaching the log, for the status and the broker's own
  * alarm.  The reason goes into a warning, at most once an hour. */
 void server_note_refused_readings(struct server *s, uint64_t count, struct str reason);
+
+/* Returns a new reference to the rules that say which lines are packed, or NULL if all lines have
+ * to become messages. */
+struct reading_rules *server_keep_packing_rules(struct server *s);
 
 /* Returns the time for lines without one.  It differs for each call, although the clock has only
  * milliseconds, because points of one time would replace each other. */

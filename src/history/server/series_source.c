@@ -34,6 +34,8 @@ struct series_read {
 /* Likewise for one pass. */
 struct pass_topics {
     const struct series_read *read;
+    bool                      wants_points; /* of imports and packed writes */
+    struct str                literal[2];
 };
 
 /* ---- the log ---- */
@@ -140,10 +142,20 @@ static const struct str imports = {(const uint8_t *)POINTS_TOPIC, sizeof POINTS_
 static bool
 is_wanted_in_pass(const void *ctx, struct str topic)
 {
-    const struct series_read *r = ((const struct pass_topics *)ctx)->read;
-    const struct planner     *p = &r->source->planner;
-    return p->pass == PASS_IMPORTS ? str_eq(topic, imports)
-                                   : is_wanted(r, topic) && planner_wants_topic(p, topic);
+    const struct pass_topics *t = ctx;
+    const struct planner     *p = &t->read->source->planner;
+    if (str_eq(topic, imports))
+        return t->wants_points;
+    return p->pass != PASS_IMPORTS && is_wanted(t->read, topic) && planner_wants_topic(p, topic);
+}
+
+static bool
+packs_lines(const struct reading_rules *rules)
+{
+    for (uint32_t i = 0; i < rules->count; i++)
+        if (rules->at[i].omits_lines)
+            return true;
+    return false;
 }
 
 static bool
@@ -154,8 +166,9 @@ begin_pass(void *state)
     struct store_walk  *w     = r->walk;
     const struct span   times = planner_next_pass(p, has_points(r));
     blob_drop(r->pass_topics);
-    r->pass_topics      = blob_new(sizeof *r->pass_topics);
-    *r->pass_topics     = (struct pass_topics){r};
+    r->pass_topics = blob_new(sizeof *r->pass_topics);
+    *r->pass_topics =
+        (struct pass_topics){r, p->pass == PASS_IMPORTS, {imports, r->source->query.filter}};
     w->read.want        = is_wanted_in_pass;
     w->read.want_ctx    = r->pass_topics;
     w->since.ms         = times.from;
@@ -165,6 +178,13 @@ begin_pass(void *state)
     w->low = w->high      = 0;
     w->read.literal       = p->pass == PASS_IMPORTS ? &imports : r->literal;
     w->read.literal_count = p->pass == PASS_IMPORTS ? 1 : r->literal_count;
+    if (p->pass == PASS_NEWER && has_points(r)) {
+        /* Each packed write that is not counted yet may have other series. */
+        r->pass_topics->wants_points = true;
+        w->is_newest_only &= !packs_lines(r->source->query.rules);
+        w->read.literal       = r->literal ? r->pass_topics->literal : NULL;
+        w->read.literal_count = 2;
+    }
     CHECK(vector_copy(&w->read.have, w->upto ? &(struct vector){0} : &p->cursor) == ERR_OK);
     return p->pass != PASS_NEWER;
 }

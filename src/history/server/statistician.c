@@ -458,6 +458,7 @@ statistician_tick(struct server *s, bool has_room, uint64_t free_bytes)
     x->has_room   = has_room;
     if (had_room && !has_room)
         statistician_review_limits(s, false);
+    settling_tick(s);
     if (!x->worker)
         return;
     statistician_count(s);
@@ -624,6 +625,7 @@ statistician_close(struct server *s)
     store_reader_close(x->log);
     filling_free(x->filling);
     fetching_close(s);
+    settling_close(s);
     vector_fini(&x->history.first_end);
     ids_clear(&x->seen);
     blob_drop(x->rules);

@@ -16,6 +16,7 @@
  *     deleted.c        takes part in deletions
  *     history.c        delays readiness until the peers' readings are here
  *     fetching.c       exchanges readings with the peers
+ *     settling.c       lets packed writes leave the log
  *     filling.c        exchanges bare rows, also with version 0.3.0
  *
  * Call all functions on the loop's thread.  Those that take no options do nothing with the engine

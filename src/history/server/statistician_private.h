@@ -49,6 +49,18 @@ struct fetching {
     uint64_t            hole_size, link_ups, missed_streams; /* likewise */
 };
 
+struct settling {
+    struct member_report {
+        uint64_t      nonce;
+        struct addr   addr;
+        struct vector committed;
+        bool          lacks_readings, has_asked;
+    } report[MEMBERS_MAX]; /* by slot in the roster */
+    struct vector settled; /* as last passed to the store */
+    struct mono   ask_at, warning_at;
+    uint64_t      link_ups; /* at the last question */
+};
+
 enum history_phase { HISTORY_AWAITS_LOG, HISTORY_FETCHING, HISTORY_COMPLETE };
 
 struct history {
@@ -103,6 +115,7 @@ struct statistician {
     struct filling   *filling;
     struct fetching   fetching;
     struct history    history;
+    struct settling   settling;
 };
 
 /* ---- statistician.c ---- */
@@ -153,6 +166,15 @@ bool fetching_take_frame(struct server *s, const struct addr *from, struct str t
 void                fetching_continue(struct server *s);
 void                fetching_close(struct server *s);
 enum exchange_state fetching_state(const struct server *s);
+
+/* ---- settling.c ---- */
+
+/* Returns why lines stay messages in spite of `messages = no`, borrowed for the turn, or NULL. */
+const char *settling_find_obstacle(const struct server *s);
+/* Returns false if the frame is of another kind. */
+bool settling_take_frame(struct server *s, const struct addr *from, struct str text);
+void settling_tick(struct server *s);
+void settling_close(struct server *s);
 
 /* ---- filling.c ---- */
 

@@ -158,6 +158,9 @@ warnings_write(const struct server *s, char *to, size_t bytes)
                  choose_joint(&text));
     name_missing_readings(s, &text);
     name_lack_of_room(s, &text);
+    const char *obstacle = settling_find_obstacle(s);
+    if (obstacle)
+        buf_sayf(&text, "%smessages = no has no effect, because %s", choose_joint(&text), obstacle);
     snprintf(to, bytes, "%.*s", STR_ARG(text.n > 0 ? buf_str(&text) : STR("")));
     buf_fini(&text);
 }

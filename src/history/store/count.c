@@ -11,6 +11,7 @@
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
+#include "history/decode/packed_write.h"
 #include "history/store/kinds.h"
 #include "history/store/newest.h"
 #include "history/store/points.h"
@@ -346,6 +347,33 @@ statistics_find_points_result(const struct statistics *st, uint64_t key,
     return false;
 }
 
+/* ---- packed writes ---- */
+
+struct counted_write {
+    struct statistics  *st;
+    const struct entry *message;
+    enum sample_source  source;
+};
+
+static void
+count_written_point(void *write, struct str topic, struct sample *s)
+{
+    const struct counted_write *w = write;
+    const struct kept_topic    *t = catalog_topic(w->st, topic);
+    s->message_ms                 = find_point_message_ms(w->st, w->message, s->ms);
+    if (t ? t->rule.is_counted : reading_rules_find(w->st->settings.rules, topic).is_counted)
+        (void)count_sample(w->st, topic, s, w->source);
+}
+
+static void
+count_packed_write(struct statistics *st, const struct entry *e, enum sample_source source)
+{
+    if (packed_write_visit(e, count_written_point, &(struct counted_write){st, e, source}))
+        return;
+    st->state.missed += source == SAMPLE_NEW;
+    warn_of_readings(st, e->topic, 1, "a stored write is damaged. Check the machine's memory");
+}
+
 /* ---- messages ---- */
 
 void
@@ -366,6 +394,8 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
         else if (st->damaged && vector_has(&st->damaged->cursor, e->mark))
             s.ms = recall_time(st->damaged, e, &rule, &s);
         (void)count_sample(st, e->topic, &s, source);
+    } else if (points_write_filter(e->topic, e->headers).n > 0) {
+        count_packed_write(st, e, source);
     } else if (str_eq(e->topic, STR(POINTS_TOPIC))) {
         count_points(st, e, source);
     }

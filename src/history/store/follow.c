@@ -193,7 +193,7 @@ has_old_reading(struct statistics *st, const struct entry *e)
     if (e->wall.ms < old.until || span_is_empty(old) || !span_has(SPAN_ALL, e->wall.ms))
         return e->wall.ms < old.until;
     if (str_eq(e->topic, STR(POINTS_TOPIC)))
-        return points_meet(e, st->coder, old);
+        return points_write_filter(e->topic, e->headers).n > 0 || points_meet(e, st->coder, old);
     const struct reading_rule rule = reading_rules_find(st->settings.rules, e->topic);
     return rule.is_counted && decode_message(&st->decoder, e, &rule).ms < old.until;
 }

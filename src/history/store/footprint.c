@@ -349,7 +349,8 @@ find_footprint_of_ids(struct statistics *st, const struct deletion *undo, struct
         const struct entry *e    = deleted_rows_read_message(st, *id, &page);
         if (!e || e->topic.n == 0)
             unlogged[rest.mark_count++] = *id;
-        else if (str_eq(e->topic, STR(POINTS_TOPIC)))
+        else if (str_eq(e->topic, STR(POINTS_TOPIC)) &&
+                 points_write_filter(e->topic, e->headers).n == 0)
             write_part(st, reading_find_header(e->headers, STR(POINTS_TOPIC_HEADER)), e->body, true,
                        &check->found);
         page_drop(page);

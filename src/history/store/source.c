@@ -1,7 +1,8 @@
 #include "history/store/source.h"
 
 #include "base/mem.h"
-#include "history/decode/influx_topic.h"
+#include "core/topics/deletions.h"
+#include "history/decode/packed_write.h"
 #include "history/series/course.h"
 #include "history/store/keeper.h"
 #include "history/store/points.h"
@@ -78,12 +79,18 @@ decode_fields(struct source *s, const struct entry *e, struct field_choice field
 }
 
 static void
+name_readings(struct source *s, struct str topic, const struct sample *all, struct span times)
+{
+    for (struct feed f = source_feeds(s, topic); feed_next(&f, times);)
+        for (uint32_t i = 0; i < all->count; i++)
+            feed_name(&f, all->reading[i].field, reading_kind_bit(&all->reading[i]));
+}
+
+static void
 name_fields(struct source *s, const struct entry *e, struct span times)
 {
     const struct sample all = decode_fields(s, e, (struct field_choice){0});
-    for (struct feed f = source_feeds(s, e->topic); feed_next(&f, times);)
-        for (uint32_t i = 0; i < all.count; i++)
-            feed_name(&f, all.reading[i].field, reading_kind_bit(&all.reading[i]));
+    name_readings(s, e->topic, &all, times);
 }
 
 static void
@@ -163,15 +170,57 @@ add_message(struct source *s, const struct entry *e)
     return true;
 }
 
+struct added_write {
+    struct source      *source;
+    const struct entry *message;
+    bool                is_too_late;
+};
+
+/* The read has checked neither the rights nor the deletions for the topics within the message. */
+static void
+add_written_point(void *write, struct str topic, struct sample *sample)
+{
+    struct added_write *w    = write;
+    struct source      *s    = w->source;
+    const struct entry  line = {
+         .mark = sample->id, .wall = {time_min(sample->ms, sample->message_ms)}, .topic = topic};
+    if (w->is_too_late || s->fold->is_stopped || !s->allows(s->allows_ctx, topic) ||
+        deletions_cover_readings(s->deletions, &line))
+        return;
+    if (s->query.need == NEEDS_NAMES) {
+        name_readings(s, topic, sample, SPAN_ALL);
+        return;
+    }
+    struct feed f    = source_feeds(s, topic);
+    uint32_t    kept = 0;
+    for (uint32_t i = 0; i < sample->count; i++)
+        if (wants_field(&f, sample->reading[i].field))
+            sample->reading[kept++] = sample->reading[i];
+    sample->count  = kept;
+    w->is_too_late = !route_sample(s, &f, w->message, sample);
+}
+
+/* The statistics report a damaged write. */
+static bool
+add_points(struct source *s, const struct entry *e)
+{
+    struct added_write w = {.source = s, .message = e};
+    if (points_write_filter(e->topic, e->headers).n > 0)
+        (void)packed_write_visit(e, add_written_point, &w);
+    else if (s->planner.pass == PASS_IMPORTS)
+        add_import(s, e);
+    return !w.is_too_late && !s->fold->is_stopped;
+}
+
 bool
 source_add(struct source *s, const struct entry *e)
 {
     if (!span_has(SPAN_ALL, e->wall.ms))
         return true;
+    if (str_eq(e->topic, STR(POINTS_TOPIC)))
+        return add_points(s, e);
     if (s->query.need == NEEDS_NAMES)
         name_fields(s, e, SPAN_ALL);
-    else if (s->planner.pass == PASS_IMPORTS)
-        add_import(s, e);
     else if (!add_message(s, e))
         return false;
     return !s->fold->is_stopped;

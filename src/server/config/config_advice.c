@@ -1,7 +1,9 @@
 #include "server/config/config_advice.h"
 
 #include "base/text.h"
+#include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
+#include "core/types/types_points.h"
 #include "core/types/types_statistics.h"
 #include "server/config/config_value.h"
 
@@ -121,6 +123,8 @@ advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t la
         buf_sayf(&lines, "%sthe time for statistics or readings", lines.n > 0 ? " and " : "");
     if (old->has_sender && !rule->has_sender && !rule->lacks_sender)
         buf_sayf(&lines, "%s'sender = yes'", lines.n > 0 ? " and " : "");
+    if (old->omits_lines && !rule->omits_lines && !rule->wants_lines)
+        buf_sayf(&lines, "%s'messages = no'", lines.n > 0 ? " and " : "");
     if (lines.n > 0 && !is_overlap_taken(t, earlier, later))
         tracef(
             TRACE_WARN,
@@ -175,6 +179,28 @@ advise_on_hook(const struct config *c, const struct config_section *hook, struct
                hook->name, STR_ARG(c->topics.rule[last].filter));
 }
 
+void
+config_advise_on_points(const struct config *c, const struct config_section *section)
+{
+    for (uint32_t i = 0; i < section->setting_count; i++) {
+        const struct str filter = str_of(section->setting[i].value);
+        if (!section_kind_lists("topic, out", str_of(section->setting[i].name)) ||
+            filter_problem(filter))
+            continue;
+        for (uint32_t k = c->topics.count; k-- > 0;) {
+            const struct topic_rule *rule = &c->topics.rule[k];
+            if (rule->omits_lines && filter_overlaps(rule->filter, filter))
+                tracef(TRACE_WARN,
+                       "[%s \"%s\"] cannot work: it sees no points of [topic \"%.*s\"], which has "
+                       "messages = no. Add a later section with messages = yes for the topics "
+                       "that it needs, and name only those",
+                       section->kind, section->name, STR_ARG(rule->filter));
+            if (filter_covers(rule->filter, filter))
+                break;
+        }
+    }
+}
+
 /* config_section_read() has refused the values that are clearly lists. */
 static void
 advise_on_commas(const struct config_section *section)
@@ -226,8 +252,10 @@ config_advise(const struct config *c)
         for (uint32_t i = 0; i < hook->setting_count; i++)
             if (strcmp(hook->setting[i].name, "topic") == 0)
                 advise_on_hook(c, hook, str_of(hook->setting[i].value));
-    for (uint32_t i = 0; i < c->sections.count; i++)
+    for (uint32_t i = 0; i < c->sections.count; i++) {
         advise_on_commas(c->sections.at[i]);
+        config_advise_on_points(c, c->sections.at[i]);
+    }
     advise_on_repeats(str_of(c->file_text ? c->file_text : ""));
     advise_on_readings(c);
     if (c->topic_retention > 0 && c->retention == 0 && c->retention_bytes == 0)

@@ -9,5 +9,7 @@
 
 /* Logs a warning for each such setting.  The server must have checked the sections of `c`. */
 void config_advise(const struct config *c);
+/* Warns if the section waits for points that do not become messages. */
+void config_advise_on_points(const struct config *c, const struct config_section *section);
 
 #endif

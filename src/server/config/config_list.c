@@ -106,6 +106,8 @@ list_rule(struct lister *l, const struct topic_rule *rule, int line)
         config_time_text(rule->expire_s * UINT64_C(1000), &l->value);
         add_value(l, "expire");
     }
+    if (rule->omits_lines)
+        add_entry(l, STR("messages"), STR("no"));
     if (rule->has_sender)
         add_entry(l, STR("sender"), STR("yes"));
     if (rule->readings_s > 0) {

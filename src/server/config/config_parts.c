@@ -8,7 +8,7 @@ static const struct part {
     bool        is_engine;
 } optional[] = {
     {"history", "statistics, readings, statistics-bytes, influx-drop-tags",
-     .topic_keys = "statistics, readings, time-field, time-zone, stale-after, counter"},
+     .topic_keys = "statistics, readings, time-field, time-zone, stale-after, counter, messages"},
     {"automation", "self-alarms, heartbeat-url, shared-sections",
      .sections = "alarm, republish, hook"},
     {"bridge", .sections = "bridge"},

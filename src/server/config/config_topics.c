@@ -89,9 +89,13 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
             return "it must be yes or no";
         t->rule[number].lacks_sender = !t->rule[number].has_sender;
         t->has_senders |= t->rule[number].has_sender;
+    } else if (str_eq_nocase(str_of(name), STR("messages"))) {
+        if (!text_to_flag(text, &t->rule[number].wants_lines))
+            return "it must be yes or no";
+        t->rule[number].omits_lines = !t->rule[number].wants_lines;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
         return "the settings of a topic are store, keep, retention and expire, and statistics, "
-               "readings, time-field, time-zone, stale-after, counter and sender";
+               "readings, time-field, time-zone, stale-after, counter, messages and sender";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }

@@ -2,6 +2,9 @@
 
 #include "base/blob.h"
 #include "core/broker_deletions.h"
+#include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
+#include "core/types/types_points.h"
 #include "core/types/vector.h"
 #include "front/layer_deletions.h"
 #include "io/entropy.h"
@@ -78,9 +81,29 @@ concerns_topic(const void *set, struct str topic)
 }
 
 static bool
+touches_topics(const struct deletion *d, struct str filter)
+{
+    return d->kind != DELETE_READINGS && d->filter.n > 0 && filter_overlaps(d->filter, filter);
+}
+
+/* A packed write is erased if it may have a deleted point.  Until then, queries need its other
+ * points, so deletions_cover() does not hide it. */
+static bool
+covers_packed_write(const struct deletions *set, const struct entry *e)
+{
+    const struct str filter = points_write_filter(e->topic, e->headers);
+    if (filter.n == 0 || filter_problem(filter))
+        return false;
+    for (const struct deletion *d = set->at; d < set->at + set->count; d++)
+        if (deletion_has_id(d, e->mark) && (d->filter.n == 0 || touches_topics(d, filter)))
+            return true;
+    return false;
+}
+
+static bool
 covers_entry(const void *set, const struct entry *e)
 {
-    return deletions_cover(set, e);
+    return deletions_cover(set, e) || covers_packed_write(set, e);
 }
 
 /* Selects the deleted messages that the store may erase while the statistics still need others.  On
@@ -102,7 +125,7 @@ static bool
 covers_entry_partly(const void *ctx, const struct entry *e)
 {
     const struct partial_erasure *p = ctx;
-    return deletions_cover(p->set, e) &&
+    return covers_entry(p->set, e) &&
            (deletions_cover_readings(p->set, e) ? !p->awaits_ids
                                                 : vector_has(&p->finished, e->mark));
 }
@@ -136,10 +159,13 @@ erase_partly(struct server *s, const struct deletions *set, const struct vector 
 static void
 find_needed_messages(const struct server *s, const struct deletions *set, struct vector *needed)
 {
-    for (const struct deletion *d = set->at; d < set->at + set->count; d++)
-        for (uint32_t i = 0; !deletion_removes_readings(d) && i < d->mark_count; i++)
+    for (const struct deletion *d = set->at; d < set->at + set->count; d++) {
+        bool spares_readings =
+            !deletion_removes_readings(d) || touches_topics(d, STR(INFLUX_TOPIC_PREFIX "#"));
+        for (uint32_t i = 0; spares_readings && i < d->mark_count; i++)
             if (vector_seq(server_vector(s), d->marks[i].stream) > 0)
                 CHECK(vector_raise(needed, d->marks[i]) == ERR_OK);
+    }
     vector_lower(needed, server_vector(s));
 }
 

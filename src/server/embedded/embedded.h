@@ -45,11 +45,12 @@ struct recent_will {
 /* The state of erasing.c. */
 struct erasing {
     struct loop_timer        timer;
-    struct mono              round_at;    /* when the next round is due */
-    bool                     is_stepping; /* a step is queued, or follows after a pause */
-    uint64_t                 commits;     /* the server's count after the last step */
-    struct deletion_progress progress;    /* as the store has last reported it */
-    struct mono              busy_until;  /* steps have pauses until then */
+    struct mono              round_at;          /* when the next round is due */
+    bool                     is_stepping;       /* a step is queued, or follows after a pause */
+    uint64_t                 commits;           /* the server's count after the last step */
+    struct deletion_progress progress;          /* as the store has last reported it */
+    struct mono              busy_until;        /* steps have pauses until then */
+    bool                     has_packed_writes; /* at the end of the last round */
 };
 
 struct embedded {

@@ -7,6 +7,7 @@
 
 #include "base/blob.h"
 #include "core/topics/filter.h"
+#include "core/types/vector.h"
 #include "io/clock.h"
 
 enum {
@@ -76,10 +77,14 @@ run_erase(struct server *s, struct erase_job *j)
         j->was_hold_overdue = store_is_hold_overdue(store);
         store_hold(store, j->held_lsn);
         break;
+    case ERASE_SETTLE:
+        store_settle_writes(store, j->settled);
+        break;
     case ERASE_STEP:
         if (j->begins_round)
             store_begin_erasing(store);
-        j->more = store_erase(store, store_job_now(s));
+        j->more              = store_erase(store, store_job_now(s));
+        j->has_packed_writes = store_has_unsettled_writes(store);
         break;
     }
     j->took_ms  = (mono_us_now() - began) / 1000;
@@ -141,8 +146,10 @@ on_erase_done(struct server *s, struct erase_job *j)
         erasing_hurry(s);
         return;
     }
-    if (!j->more)
+    if (!j->more) {
+        x->has_packed_writes = j->has_packed_writes;
         deleting_report(s);
+    }
     struct mono at = x->round_at;
     if (x->commits != s->counters.commits)
         x->busy_until = mono_after(server_now(s), BUSY_MS);
@@ -184,6 +191,20 @@ server_hold_log(struct server *s, uint64_t lsn)
 {
     if (s->life != LIFE_CLOSED)
         pass_to_store(s, (struct erase_job){.kind = ERASE_SET_HOLD, .held_lsn = lsn});
+}
+
+void
+server_settle_writes(struct server *s, const struct vector *settled)
+{
+    struct erase_job job = {.kind = ERASE_SETTLE};
+    if (s->life != LIFE_CLOSED && vector_copy(&job.settled, settled) == ERR_OK)
+        pass_to_store(s, job);
+}
+
+bool
+server_has_packed_writes(const struct server *s)
+{
+    return s->embedded->erasing.has_packed_writes;
 }
 
 void

@@ -87,14 +87,15 @@ struct retain_job {
 
 /* Runs a step of erasing, or tells the store what to erase. */
 struct erase_job {
-    enum { ERASE_STEP, ERASE_SET_RULES, ERASE_SET_DELETIONS, ERASE_SET_HOLD } kind;
+    enum { ERASE_STEP, ERASE_SET_RULES, ERASE_SET_DELETIONS, ERASE_SET_HOLD, ERASE_SETTLE } kind;
     struct store_rules     rules;     /* ERASE_SET_RULES: with one reference */
     struct store_deletions deletions; /* ERASE_SET_DELETIONS: likewise */
     uint64_t               held_lsn;  /* ERASE_SET_HOLD */
+    struct vector          settled;   /* ERASE_SETTLE: the store takes it over */
     bool                   begins_round;
     /* The results. */
     bool                     more;
-    bool                     was_hold_overdue;
+    bool                     was_hold_overdue, has_packed_writes;
     uint64_t                 took_ms;
     struct deletion_progress progress;
 };

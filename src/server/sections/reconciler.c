@@ -4,6 +4,7 @@
 #include "front/connectors.h"
 #include "server/sections/announcements.h"
 #include "server/sections/shared.h"
+#include "server/config/config_advice.h"
 #include "server/server_private.h"
 #include "front/take.h"
 
@@ -299,6 +300,8 @@ apply_plan(struct server *s, bool is_reload)
     free_plan(&old);
     for (uint32_t i = 0; i < plan->sections.count; i++) {
         struct planned_section *p = &plan->at[i];
+        if ((p->is_new || is_reload) && i >= plan->sections.count - plan->shared_count)
+            config_advise_on_points(s->config, plan->sections.at[i]);
         if (p->is_new)
             p->running = p->module->apply(s, p->running, p->prepared);
         p->is_new = false;

@@ -112,6 +112,8 @@ judge_by_rules(struct visit *v, const struct entry *m, struct due_row *row, bool
     int64_t expiry_ms    = erase_expiry_due(s, m, (struct wall){v->batch.since});
     int64_t due_ms       = erase_rule_due(s, row->topic, m, (struct wall){v->batch.since});
     bool    is_protected = false;
+    if (str_eq(m->topic, STR(POINTS_TOPIC)))
+        due_ms = expiry_ms = erase_points_due(s, m);
     if (due_ms <= now_ms && row->reason & MSG_WAS_RETAINED)
         e = is_retained_msg(s, row->topic, m->mark, &is_protected);
     if (is_protected)

@@ -38,15 +38,16 @@ eraser_on_topic(struct store *s, struct topic *topic)
     const struct topic_rule *rule = NULL;
     if (x->rules.find && x->rules.version != 0 && !topic_is_internal(name))
         rule = x->rules.find(x->rules.ctx, name);
-    topic->has_rule     = rule && (rule->keep > 0 || rule->retention_ms > 0);
+    topic->has_rule =
+        rule ? rule->keep > 0 || rule->retention_ms > 0 : str_eq(name, STR(POINTS_TOPIC));
     topic->keeps_newest = rule && rule->keep == 1;
     topic->spares_old   = rule && erase_rule_spares(x, rule);
     topic->may_be_deleted =
         x->deletions.version != 0 && x->deletions.concerns(x->deletions.ctx, name);
-    if (!rule || !topic->has_rule)
+    if (!topic->has_rule)
         return;
-    watch_topic(topic)->keep   = rule->keep;
-    topic->watch->retention_ms = rule->retention_ms;
+    watch_topic(topic)->keep   = rule ? rule->keep : 0;
+    topic->watch->retention_ms = rule ? rule->retention_ms : 0;
 }
 
 void

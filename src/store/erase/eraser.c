@@ -9,6 +9,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/types/vector.h"
 #include "store/wal/store_room.h"
 
 enum {
@@ -37,6 +38,7 @@ eraser_free(struct eraser *x)
     agenda_reset(&x->log, 0);
     agenda_reset(&x->copies, 0);
     buf_fini(&x->spared_rules);
+    vector_fini(&x->settled);
     mem_free(x);
 }
 

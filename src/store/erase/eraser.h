@@ -24,6 +24,7 @@
 #ifndef STORE_ERASE_ERASER_H
 #define STORE_ERASE_ERASER_H
 
+#include "core/types/types_points.h"
 #include "store/erase/agenda.h"
 #include "store/store_erase.h"
 #include "store/store_erase_hooks.h"
@@ -41,15 +42,22 @@ struct deletion_pass {
     uint64_t                 lsn_last;
 };
 
+/* The positions of some messages that have to be judged again; both are 0 if there is none. */
+struct lsn_span {
+    uint64_t first, last;
+};
+
 struct hold {
-    uint64_t lsn;                         /* see store_hold() */
-    uint64_t first_due_lsn, last_due_lsn; /* of the messages that it has spared; 0: none */
-    uint64_t keep_bytes;                  /* of the held messages that have come under `keep` */
-    bool     is_overdue;
+    uint64_t        lsn;        /* see store_hold() */
+    struct lsn_span due;        /* the messages that it has spared */
+    uint64_t        keep_bytes; /* of the held messages that have come under `keep` */
+    bool            is_overdue;
 };
 
 struct eraser {
     struct hold            hold;
+    struct vector          settled; /* see store_settle_writes() */
+    struct lsn_span        unsettled;
     struct store_rules     rules;
     struct store_deletions deletions;
     struct deletion_pass   pass;
@@ -110,6 +118,8 @@ bool erase_is_held(const struct store *s, const struct topic *topic, uint64_t ls
 /* Notes that a held message is due, and that its lifetime ends at `end_ms`.  Returns its time for
  * the agenda. */
 int64_t erase_postpone(struct store *s, uint64_t lsn, int64_t end_ms);
+/* Returns the time for the agenda at which a message on POINTS_TOPIC expires. */
+int64_t erase_points_due(struct store *s, const struct entry *e);
 
 /* ---- erase_spared.c ---- */
 

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
+#include "store/retention/store_crowding.h"
 #include "store/retention/store_expired.h"
 #include "store/topics/store_latest.h"
 #include "store/store_marks.h"
@@ -775,6 +776,8 @@ finish(struct step *t, enum err e)
     struct retained *r = NULL;
     if (e == ERR_OK)
         follow(t);
+    if (e == ERR_OK && t->over > 0 && t->freed > 0)
+        crowding_check(t->s, t->now);
     if (e == ERR_OK && (t->has_begun || wants_next_step(t)))
         r = tell(t);
     t->s->retain_lsn = r && t->more ? t->s->lsn : 0;

@@ -36,7 +36,7 @@ struct topic {
      * RECORD_TOPIC, the topic on which records travel (types_record.h). */
     bool     is_dirty, is_internal;
     bool     keeps_newest;   /* older messages are erased at once: `keep = 1` */
-    bool     has_rule;       /* `keep` or `retention` holds for it */
+    bool     has_rule;       /* `keep` or `retention` holds for it, or it is POINTS_TOPIC */
     bool     spares_old;     /* `keep` leaves its messages from before an upgrade alone */
     bool     may_be_deleted; /* a deletion may cover some of its messages */
     bool     is_ending;      /* the topic ends if the current step of retention succeeds */

@@ -1,0 +1,187 @@
+/* With `messages = no`, an acknowledged point is never lost, and its write leaves the log. */
+#include "sim/whole/scenarios/kit.h"
+
+#define SETTING "[topic \"$influx/db/#\"]\nmessages = no\n"
+
+enum { COMMIT_MS = 360000 }; /* the statistics commit, and tell each other, within this time */
+
+static void
+start_with(uint32_t brokers, const char *sections)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "readings", "10y");
+    machine_set_sections(ALL_BROKERS, sections);
+    start_cluster(brokers);
+    world_run_for(5000);
+}
+
+static void
+write_lines(uint32_t broker, const char *lines)
+{
+    hang_up(expect_http(204, broker, "POST /write?db=db&precision=s", lines));
+}
+
+static const char *
+ask(uint32_t broker, const char *request, const char *member)
+{
+    struct request *r = expect_http(200, broker, request, "");
+    hang_up(r);
+    return member_of(r, member);
+}
+
+static const char *
+sum_at(uint32_t broker)
+{
+    return ask(broker, "GET /query?db=db&q=SELECT+sum(v)+FROM+m", "results.0.series.0.values.0.1");
+}
+
+static void
+await_sum(uint32_t broker, const char *sum)
+{
+    for (int i = 0; i < 60 && !is_text(sum_at(broker), sum); i++)
+        world_run_for(500);
+    expect_text(sum_at(broker), sum);
+}
+
+static const char *
+count_writes(uint32_t broker)
+{
+    return query(broker, "SELECT count(body) FROM log WHERE topic = '$hearsay/points'");
+}
+
+static void
+commit_statistics(uint32_t broker)
+{
+    ask(broker, "GET /series", "series");
+    world_run_for(15000);
+}
+
+SCENARIO(a_write_survives_a_power_cut_at_each_stage)
+{
+    start_with(1, SETTING);
+    for (int round = 1; round <= 6; round++) {
+        write_lines(A, text_of("m,k=%d v=1\nm,k=other v=1 176722000%d", round, round));
+        expect_text(sum_at(A), text_of("%d", 2 * round));
+        if (round > 2)
+            ask(A, "GET /series", "series");
+        world_run_for(400 * (uint64_t)(round - 1));
+        machine_cut_power(A);
+        start_broker(A);
+        await_cluster();
+        expect_text(sum_at(A), text_of("%d", 2 * round));
+    }
+    write_lines(A, "m v=1");
+    world_run_for(COMMIT_MS);
+    expect_text(query(A, "SELECT count(body) FROM log"), "0");
+    expect_text(sum_at(A), "13");
+}
+
+SCENARIO(a_write_stays_until_every_member_has_committed_it)
+{
+    start_with(2, SETTING);
+    net_isolate(1 << B);
+    write_lines(A, "m v=1");
+    stop_broker(A);
+    machine_set_sections(A, ""); /* the writes of an earlier setting have to go, too */
+    start_broker(A);
+    commit_statistics(A);
+    expect_text(count_writes(A), "1");
+    net_heal_all();
+    await_cluster();
+    await_sum(B, "1");
+    commit_statistics(B);
+    expect_text(count_writes(A), "0");
+    expect_text(count_writes(B), "0");
+
+    stop_broker(B);
+    disk_erase_file(B, DISK_STATISTICS);
+    start_broker(B);
+    await_cluster();
+    await_sum(B, "1");
+    stop_broker(A);
+    disk_erase(A);
+    start_broker(A);
+    await_cluster();
+    await_sum(A, "1");
+    expect_number(read_metric(A, "statistics_missed_total"), 0);
+}
+
+SCENARIO(the_last_point_of_a_time_wins_in_either_form)
+{
+    start_with(2, SETTING);
+    machine_set_sections(B, "");
+    machine_reload(B);
+    write_lines(A, "m v=9 1767220000\nm,k=1 v=10 1767220000\nm v=1 1767220000");
+    await_sum(B, "11");
+    write_lines(B, "m v=2 1767220000");
+    await_sum(A, "12");
+    write_lines(A, "m v=3 1767220000");
+    expect_text(sum_at(A), "13");
+    await_sum(B, "13");
+}
+
+SCENARIO(a_deletion_erases_the_write_and_costs_no_other_point)
+{
+    start_with(2, SETTING);
+    stop_broker(B);
+    for (int round = 1; round <= 5; round++) {
+        write_lines(A, text_of("m,k=%d v=1\nm,k=wrong v=100", round));
+        ask(A, "DELETE /topics/$influx/db/autogen/m/k=wrong", "id");
+        expect_text(sum_at(A), text_of("%d", round));
+        world_run_for(300 * (uint64_t)(round - 1));
+        machine_cut_power(A);
+        start_broker(A);
+        world_run_for(15000);
+        expect_text(ask(A, "GET /deletions", "brokers.0.state"), "erased");
+        expect_text(count_writes(A), "0");
+        expect_text(sum_at(A), text_of("%d", round));
+    }
+    hang_up(expect_http(204, A, "POST /write?db=db", "n v=1"));
+    ask(A, "DELETE /topics/$influx/other/%23", "id");
+    world_run_for(5000);
+    expect_text(count_writes(A), "1");
+    start_broker(B);
+    await_cluster();
+    await_sum(B, "5");
+}
+
+SCENARIO(a_damaged_write_costs_only_its_own_points)
+{
+    start_with(1, SETTING);
+    for (int i = 0; i < 3; i++)
+        write_lines(A, text_of("m,k=%d v=1", i));
+    machine_kill(A);
+    disk_flip_bit_in(A, "$hearsay/points");
+    start_broker(A);
+    await_cluster();
+    await_sum(A, "2");
+    expect_within(PATIENCE_MS, read_metric(A, "statistics_missed_total") == 1);
+}
+
+SCENARIO(lines_stay_messages_while_a_member_lacks_readings)
+{
+    start_with(2, SETTING);
+    stop_broker(B);
+    machine_set_sections(B, "");
+    machine_set_option(B, "readings", NULL);
+    start_broker(B);
+    await_cluster();
+    world_run_for(3000);
+    write_lines(A, "m v=1");
+    expect_text(stored(A, "$influx/db/autogen/m"), "{\"v\":1.0}");
+    expect_that(strstr(ask(A, "GET /cluster", "statistics.warning"), "lacks the option readings"));
+}
+
+SCENARIO(a_rule_erases_no_line_before_the_statistics_have_committed_it)
+{
+    start_with(1, "[topic \"$influx/#\"]\nretention = 2s\nstatistics = yes\n");
+    write_lines(A, "m v=1 1767220000\nm v=2 1767220001");
+    world_run_for(10000);
+    expect_text(query(A, "SELECT count(body) FROM log"), "1");
+    machine_cut_power(A);
+    start_broker(A);
+    await_cluster();
+    expect_text(sum_at(A), "3");
+}
+
+SCENARIOS_MAIN
