@@ -3,48 +3,83 @@
 #include "base/mem.h"
 #include "history/decode/line_protocol.h"
 
-enum { FIELDS_MAX = 2 * STATISTICS_SERIES_MAX }; /* further fields take any type */
+enum { ENTRIES_MAX = 5 * STATISTICS_SERIES_MAX }; /* beyond that, the table begins again */
 enum { TYPE_COUNT = READING_TEXT + 1, MEASUREMENT_LEVELS = 4 };
+/* An entry has a bit for each type, and one for a week whose readings have all been searched. */
+enum { IS_SEARCHED = 1 << TYPE_COUNT, ALL_TYPES = IS_SEARCHED - 1 };
 
 #define WEEK_MS (7 * DAY_MS)
 #define MONDAY_MS (4 * DAY_MS) /* the first one of 1970 */
+#define SPREAD UINT64_C(0x9e3779b97f4a7c15)
 
-struct field_type {
-    struct span days[TYPE_COUNT];
-};
+/* ---- the table ---- */
 
-static uint64_t
-hash_measurement(struct str topic)
+static unsigned
+get_bits(const struct statistics *st, uint64_t hash)
+{
+    const unsigned *entry = map_get(&st->field_types, hash);
+    return entry ? *entry : 0;
+}
+
+static void
+add_bits(struct statistics *st, uint64_t hash, unsigned bits)
+{
+    unsigned *entry = map_get(&st->field_types, hash);
+    if (!entry) {
+        entry = mem_new(sizeof *entry);
+        map_add(&st->field_types, hash, entry);
+    }
+    *entry |= bits;
+}
+
+static struct str
+cut_measurement(struct str topic)
 {
     size_t end = 0;
     for (int i = 0; i < MEASUREMENT_LEVELS && end < topic.n; i++)
         end += 1 + str_index(str_cut(topic, end + 1, topic.n), '/');
-    return hash64(str_cut(topic, 0, end)) * UINT64_C(0x9e3779b97f4a7c15);
+    return str_cut(topic, 0, end);
+}
+
+/* The key of a field is this hash plus that of its path.  For one week, add hash_week(). */
+static uint64_t
+hash_measurement(struct str topic)
+{
+    return hash64(cut_measurement(topic)) * SPREAD;
+}
+
+static int64_t
+find_monday_ms(int64_t ms)
+{
+    return time_floor(ms - MONDAY_MS, WEEK_MS) + MONDAY_MS;
+}
+
+static uint64_t
+hash_week(int64_t ms)
+{
+    return (uint64_t)(find_monday_ms(ms) / DAY_MS) * SPREAD;
+}
+
+static unsigned
+find_types_of_note(const struct field_kinds *k)
+{
+    return (k->kinds | (k->kinds & KIND_LONG ? KIND_INTEGER : 0)) & ALL_TYPES;
 }
 
 static void
-add_days(struct statistics *st, uint64_t hash, enum reading_kind kind, struct span days)
+add_type(struct statistics *st, uint64_t field, enum reading_kind kind, int64_t ms)
 {
-    struct field_type *f = map_get(&st->field_types, hash);
-    if (!f && st->field_types.count < FIELDS_MAX) {
-        f = mem_new(sizeof *f);
-        for (int i = 0; i < TYPE_COUNT; i++)
-            f->days[i] = SPAN_NONE;
-        map_add(&st->field_types, hash, f);
-    }
-    if (f)
-        f->days[kind] = span_hull(f->days[kind], days);
+    add_bits(st, field, 1u << kind);
+    add_bits(st, field + hash_week(ms), 1u << kind);
 }
 
 void
-field_types_note(struct statistics *st, const struct kept_topic *t, const struct field_kinds *k)
+field_types_note(struct statistics *st, const struct kept_topic *t, const struct reading *r,
+                 int64_t ms)
 {
-    if (!st->has_field_types || !influx_topic_has_prefix(t->name))
-        return;
-    unsigned kinds = k->kinds | (k->kinds & KIND_LONG ? KIND_INTEGER : 0);
-    for (enum reading_kind kind = READING_NUMBER; kind <= READING_TEXT; kind++)
-        if (kinds & 1u << kind)
-            add_days(st, hash_measurement(t->name) + hash64(k->field), kind, k->days);
+    if (st->has_field_types && st->field_types.count <= ENTRIES_MAX &&
+        influx_topic_has_prefix(t->name) && r->kind != READING_END)
+        add_type(st, hash_measurement(t->name) + hash64(r->field), r->kind, ms);
 }
 
 void
@@ -57,6 +92,63 @@ field_types_forget(struct statistics *st)
     st->field_types     = (struct map){0};
     st->has_field_types = false;
 }
+
+/* ---- searching a week ---- */
+
+static bool
+is_field_of_note(const void *note, struct str field)
+{
+    return str_eq(((const struct field_kinds *)note)->field, field);
+}
+
+/* Returns the types that the topic's field has in these days, but stops at one of `enough`.  Bare
+ * rows stand for all of the note's types of numbers. */
+static unsigned
+search_topic(struct statistics *st, const struct kept_topic *t, const struct field_kinds *k,
+             struct span days, unsigned enough)
+{
+    struct scan scan  = {.times = days, .fields = {is_field_of_note, k}};
+    unsigned    types = 0;
+    while (!(types & enough) && scan_next(st, t, &scan))
+        for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
+             s++)
+            if (s->count > 0 && !(t->stale && repair_is_deleted(st, t->name, s)))
+                types |= 1u << s->reading->kind & ALL_TYPES;
+    scan_fini(&scan);
+    const struct kept_series *series = t->stale ? NULL : catalog_series(st, t, k->field);
+    for (int64_t ms = days.from; series && types == 0 && ms < days.until; ms += DAY_MS) {
+        struct summary hour[HOURS_A_DAY];
+        rows_get_day(st, series, time_index(ms, DAY_MS), hour);
+        for (int i = 0; i < HOURS_A_DAY; i++)
+            types |= hour[i].count > 0 ? find_types_of_note(k) & ~(unsigned)KIND_TEXT : 0;
+    }
+    return types;
+}
+
+/* Adds to the known types of the week, until it finds the field's own. */
+static unsigned
+search_week(struct statistics *st, const struct offered_point *p, const struct offered_field *field,
+            unsigned types)
+{
+    const struct str  measurement = cut_measurement(p->topic);
+    const int64_t     monday_ms   = find_monday_ms(time_index(p->time_ns, MS_NS));
+    const struct span week        = {monday_ms, monday_ms + WEEK_MS};
+    const unsigned    own         = 1u << field->kind;
+    TOPICS_EACH (t, st) {
+        if (!str_starts(t->name, measurement) || cut_measurement(t->name).n != measurement.n)
+            continue;
+        const struct field_kinds *k       = kinds_find(st, t, field->path);
+        const unsigned            further = k ? find_types_of_note(k) & ~types : 0;
+        const bool                is_one  = (further & (further - 1)) == 0;
+        if (further != 0 && span_meets(k->days, week))
+            types |= search_topic(st, t, k, span_common(k->days, week), is_one ? further : own);
+        if (types & own)
+            return types;
+    }
+    return types | IS_SEARCHED;
+}
+
+/* ---- judging ---- */
 
 static void
 explain_conflict(const struct offered_point *p, const struct offered_field *field, int other_kind,
@@ -78,27 +170,34 @@ explain_conflict(const struct offered_point *p, const struct offered_field *fiel
 enum types_verdict
 field_types_judge(struct statistics *st, const struct offered_point *p, struct buf *why)
 {
-    if (!st->has_field_types) {
+    if (!st->has_field_types || (st->field_types.count > ENTRIES_MAX && !why)) {
+        field_types_forget(st);
         st->has_field_types = true;
         TOPICS_EACH (t, st)
             KINDS_EACH (k, t)
-                field_types_note(st, t, k);
+                if (influx_topic_has_prefix(t->name))
+                    add_bits(st, hash_measurement(t->name) + hash64(k->field),
+                             find_types_of_note(k));
     }
-    uint64_t measurement = hash_measurement(p->topic);
-    int64_t  monday_ms = time_floor(time_index(p->time_ns, MS_NS) - MONDAY_MS, WEEK_MS) + MONDAY_MS;
-    const struct span  week    = {monday_ms, monday_ms + WEEK_MS};
-    enum types_verdict verdict = TYPES_KNOWN;
-    for (const struct offered_field *own = p->field; own < p->field + p->field_count; own++) {
-        const struct field_type *f = map_get(&st->field_types, measurement + hash64(own->path));
-        if (f && span_meets(f->days[own->kind], week))
+    const uint64_t     measurement = hash_measurement(p->topic);
+    const uint64_t     week        = hash_week(time_index(p->time_ns, MS_NS));
+    enum types_verdict verdict     = TYPES_KNOWN;
+    for (const struct offered_field *f = p->field; f < p->field + p->field_count; f++) {
+        const uint64_t field = measurement + hash64(f->path);
+        const unsigned own   = 1u << f->kind;
+        unsigned       types = get_bits(st, field + week);
+        if (!(types & (own | IS_SEARCHED)) && (get_bits(st, field) & ~own)) {
+            types = search_week(st, p, f, types);
+            add_bits(st, field + week, types);
+        }
+        if (types & own)
             continue;
+        if (types & ALL_TYPES) {
+            if (why)
+                explain_conflict(p, f, __builtin_ctz(types), why);
+            return TYPES_CONFLICT;
+        }
         verdict = TYPES_NEW;
-        for (int kind = 0; f && kind < TYPE_COUNT; kind++)
-            if (span_meets(f->days[kind], week)) {
-                if (why)
-                    explain_conflict(p, own, kind, why);
-                return TYPES_CONFLICT;
-            }
     }
     return verdict;
 }
@@ -106,8 +205,7 @@ field_types_judge(struct statistics *st, const struct offered_point *p, struct b
 void
 field_types_reserve(struct statistics *st, const struct offered_point *p)
 {
-    uint64_t          measurement = hash_measurement(p->topic);
-    const struct span day         = span_around(time_index(p->time_ns, MS_NS), DAY_MS);
-    for (const struct offered_field *own = p->field; own < p->field + p->field_count; own++)
-        add_days(st, measurement + hash64(own->path), own->kind, day);
+    const uint64_t measurement = hash_measurement(p->topic);
+    for (const struct offered_field *f = p->field; f < p->field + p->field_count; f++)
+        add_type(st, measurement + hash64(f->path), f->kind, time_index(p->time_ns, MS_NS));
 }

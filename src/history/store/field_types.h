@@ -4,8 +4,9 @@
  * that line: Grafana cannot draw a column with both.  InfluxDB fixes the type in each shard, which
  * by default is a week from Monday UTC, so a writer can still change a type for good.
  *
- * For each type of a field, only the first and the last week are known.  The table is a cache of
- * the notes in kinds.h, and also has the points that were admitted but are not counted yet. */
+ * A table in memory has the types that each field has ever had, from the notes in kinds.h, and its
+ * types in the weeks that have been written to, which include points that are not counted yet.
+ * Only for a field with several types does the first point of a week cause a search of the file. */
 #ifndef STORE_STATISTICS_FIELD_TYPES_H
 #define STORE_STATISTICS_FIELD_TYPES_H
 
@@ -22,9 +23,9 @@ enum types_verdict {
 enum types_verdict field_types_judge(struct statistics *st, const struct offered_point *p,
                                      struct buf *why);
 void               field_types_reserve(struct statistics *st, const struct offered_point *p);
-/* Call the first after a note has grown, and the second when a note is removed. */
-void field_types_note(struct statistics *st, const struct kept_topic *t,
-                      const struct field_kinds *k);
+/* Call the first when a reading has made a note grow, and the second when readings are removed. */
+void field_types_note(struct statistics *st, const struct kept_topic *t, const struct reading *r,
+                      int64_t ms);
 void field_types_forget(struct statistics *st);
 
 #endif

@@ -95,7 +95,7 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
             continue;
         k->kinds |= kinds;
         k->days = span_hull(k->days, span_around(s->ms, DAY_MS));
-        field_types_note(st, t, k);
+        field_types_note(st, t, r, s->ms);
         sqlite3_stmt *q =
             BIND(st, KINDS_PUT, t->messages.id, k->kinds, k->days.from, k->days.until);
         keeper_bind_text(q, 5, k->field);

@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "core/topics/deletions.h"
 #include "core/types/types_text.h"
+#include "history/store/field_types.h"
 #include "history/store/footprint.h"
 
 enum { DROP_WORK = 20000 }; /* statements in one call, or a hundred times as many comparisons */
@@ -183,6 +184,7 @@ plan_deletions(struct statistics *st)
                                         keeper_now_ms(st) + 1});
     }
     applied_note(st, set);
+    field_types_forget(st);
 }
 
 static void
