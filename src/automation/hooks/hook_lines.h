@@ -1,12 +1,6 @@
 /* hook_lines.h - turns the readings of a message into a line of InfluxDB's line protocol.
  *
- * A message below $influx/ gets its measurement, tags and types back.  Any other one has the names
- * that /query and Telegraf give to it:
- *
- *     mqtt_consumer,topic=tele/plug/SENSOR ENERGY_Power=41.5 1767323045000000017
- *
- * Its texts are left out: for a sensor that says "unavailable", InfluxDB would refuse the line, and
- * VictoriaMetrics would store 0.  A repeated message gives the same line. */
+ * history/decode/line_writer.h describes the line.  A repeated message gives the same line. */
 #ifndef SERVER_HOOKS_HOOK_LINES_H
 #define SERVER_HOOKS_HOOK_LINES_H
 

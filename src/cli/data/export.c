@@ -31,6 +31,8 @@ static const struct option_row rows[] = {
      "write a table for spreadsheets instead, with topic, type and body"},
     {"history", OPTION_FLAG, NULL, "", "write the readings of the statistics instead, as a table"},
     {"line-protocol", OPTION_FLAG, NULL, "", "with --history: write InfluxDB's line protocol"},
+    {"own-names", OPTION_FLAG, NULL, "",
+     "with --line-protocol: keep measurements, tags and fields, as a hook does"},
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
@@ -51,7 +53,7 @@ static const struct command_line usage = {
                     "  hearsay export --history --topic 'home/#' --since 1y readings.csv\n",
     CLI_ROWS(rows),
 };
-static const char *const reading_options[] = {"history", "line-protocol", NULL};
+static const char *const reading_options[] = {"history", "line-protocol", "own-names", NULL};
 
 enum { OUT_BYTES = 64 << 10 };
 
@@ -188,6 +190,8 @@ check_form(const struct options *o)
 {
     if (options_flag(o, "line-protocol") && (!options_flag(o, "history") || options_flag(o, "csv")))
         cli_sayf(o, "--line-protocol needs --history, and does not go with --csv\n");
+    else if (options_flag(o, "own-names") && !options_flag(o, "line-protocol"))
+        cli_sayf(o, "--own-names needs --history and --line-protocol\n");
     else if (options_flag(o, "history") && (options_text(o, "last") || options_text(o, "order")))
         cli_sayf(o, "--history does not go with --last or --order: use --since and --until\n");
     else

@@ -6,6 +6,8 @@
 #include "cli/history/spool.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
+#include "history/decode/influx_topic.h"
+#include "history/decode/line_writer.h"
 
 #include <stdio.h>
 
@@ -27,6 +29,9 @@ struct history_export {
     uint64_t     topic_hash;
     struct map   last_times; /* of that topic's fields, by their hashes */
     struct arena arena;      /* of these times */
+
+    struct buf line;
+    uint64_t   context_hash; /* of the last comments on a database and a policy; 0: none */
 };
 
 /* InfluxDB keeps one value for each series and time, so repeats get the following nanoseconds. */
@@ -42,12 +47,52 @@ choose_time_ns(struct history_export *x, const struct sample *s, struct str fiel
     return *last = ns;
 }
 
+/* `influx -import` and `hearsay import` take the database and the policy from these comments. */
+static void
+append_context(struct history_export *x, const struct influx_key *key)
+{
+    const uint64_t hash = (31 * hash64(key->database) + hash64(key->policy)) | 1;
+    if (hash == x->context_hash)
+        return;
+    x->context_hash = hash;
+    buf_sayf(&x->to->out, "# CONTEXT-DATABASE:");
+    line_write_name(&x->to->out, key->database, "");
+    buf_sayf(&x->to->out, "\n# CONTEXT-RETENTION-POLICY:");
+    line_write_name(&x->to->out, key->policy, "");
+    buf_sayf(&x->to->out, "\n");
+}
+
+/* The times are those of a hook, too, so an archive that gets a reading from both keeps it once. */
+static void
+append_hook_lines(struct history_export *x, struct str topic, const struct samples *list)
+{
+    uint8_t           room[TOPIC_BYTES_MAX];
+    struct influx_key key;
+    if (influx_topic_parse(topic, room, &key))
+        append_context(x, &key);
+    for (size_t i = 0; i < list->count; i++) {
+        struct sample s    = list->at[i];
+        const int64_t ns   = spool_time_ns(s.ms) + (int64_t)((s.ns + s.lamport) % MS_NS);
+        s.is_point         = influx_topic_has_prefix(topic);
+        const size_t count = line_write(&x->line, topic, &s, ns);
+        if (count == 0)
+            continue;
+        buf_append(&x->to->out, buf_str(&x->line));
+        buf_append(&x->to->out, STR("\n"));
+        x->count += count;
+    }
+}
+
 static void
 append_samples(struct history_export *x, struct str topic, const struct samples *list)
 {
     for (size_t i = 0; i < x->filter_index; i++)
         if (filter_match(str_of(options_value(x->options, "topic")->text[i]), topic))
             return;
+    if (options_flag(x->options, "own-names")) {
+        append_hook_lines(x, topic, list);
+        return;
+    }
     if (hash64(topic) != x->topic_hash || x->last_times.count > FIELDS_REMEMBERED) {
         map_fini(&x->last_times);
         map_init(&x->last_times);
@@ -124,6 +169,7 @@ export_history(const struct options *o, struct hearsay *h, const struct hearsay_
     progress_init(&x.progress, !options_flag(o, "quiet") && !to->is_terminal);
     broker_readings_flush(h);
     buf_sayf(&to->out, "%s", x.is_line_protocol ? "" : READING_TITLES);
+    buf_sayf(&to->out, "%s", options_flag(o, "own-names") ? "# DML\n" : "");
     int code = topics->count > 0 ? EXIT_OK : export_filter(&x, "#", range);
     if (code == EXIT_OK && topics->count == 0)
         code = export_filter(&x, written_points, range);
@@ -134,5 +180,6 @@ export_history(const struct options *o, struct hearsay *h, const struct hearsay_
     block_coder_free(x.broker.coder);
     map_fini(&x.last_times);
     arena_fini(&x.arena);
+    buf_fini(&x.line);
     return code;
 }

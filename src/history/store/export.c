@@ -2,6 +2,7 @@
 
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
+#include "history/decode/line_writer.h"
 #include "history/store/keeper.h"
 
 enum { PAGE_BYTES = 256 << 10, PAGE_WORK = 50000, STATEMENT_WORK = 30 }; /* a reading is 1 */
@@ -85,7 +86,8 @@ export_window(struct exporter *x, const struct kept_topic *t, struct span hours)
     x->work += STATEMENT_WORK;
     for (size_t i = 0; i < list->count; i++) {
         const struct sample s     = list->at[i];
-        struct sample       point = {s.ms, s.ns, .is_point = true, .reading = s.reading};
+        struct sample       point = {s.ms, s.ns, .lamport = line_burst_ns(&s), .is_point = true,
+                                     .reading = s.reading};
         for (uint32_t k = 0; k < s.count && !sample_is_expired(&s, st->now.wall); k++) {
             if (s.reading[k].is_hidden)
                 continue;

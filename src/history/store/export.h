@@ -13,8 +13,9 @@ struct export_page {
     struct span bare; /* from the first to the last hour with rows that count further readings */
 };
 
-/* Leaves out hidden, deleted and expired readings, and the ids.  Returns INVALID if the bookmark is
- * malformed, or BUSY while a deletion is being applied to the next topic. */
+/* Leaves out hidden, deleted and expired readings, and the ids.  The Lamport time of a sample is
+ * its line_burst_ns().  Returns INVALID if the bookmark is malformed, or BUSY while a deletion is
+ * being applied to the next topic. */
 MUST_USE enum err statistics_export(struct statistics *st, const struct topic_choice *topics,
                                     struct export_page *page);
 
