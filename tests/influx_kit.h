@@ -61,9 +61,12 @@ influx_kit_ask(struct influx_request request, struct buf *answer)
     struct influx_query *q = influx_query_new(&request);
     blob_drop(request.topic_rules);
     for (const struct range *range;; influx_kit_read(q, range)) {
-        while (!influx_query_work(q) || influx_query_has_piece(q))
+        while (!influx_query_work(q) || influx_query_has_piece(q) || influx_query_next_change(q)) {
             if (influx_query_has_piece(q))
                 CHECK(buf_add(answer, influx_query_take_piece(q)) == ERR_OK);
+            while (influx_query_next_change(q))
+                influx_query_end_change(q, NULL, NULL);
+        }
         if (!(range = influx_query_next_read(q)))
             break;
     }

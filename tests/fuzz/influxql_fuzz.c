@@ -21,6 +21,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct buf answer = {0};
     influx_kit_ask((struct influx_request){.text       = {data, n},
                                            .parameters = STR("{\"t\":\"a\",\"n\":2,\"bad\":[]}"),
+                                           .database   = n % 3 ? STR("d") : STR(""),
                                            .epoch_ns   = n % 2 ? 1000 : 0},
                    &answer);
     const struct str text = buf_str(&answer);

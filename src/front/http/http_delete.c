@@ -43,8 +43,8 @@ reply_with_brokers(struct conn *c, struct http_conn *h)
                &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
 }
 
-static struct http_problem
-problem_of(enum err err)
+struct http_problem
+http_delete_problem(enum err err)
 {
     if (err == ERR_NOTFOUND)
         return (struct http_problem){
@@ -98,7 +98,7 @@ explain_failure(struct conn *c, const struct delete_result *result)
         return (struct http_problem){503, "too_many",
                                      "the statistics cannot check the undo now, so nothing was "
                                      "deleted: see 'hearsay status', and try again"};
-    return problem_of(result->err);
+    return http_delete_problem(result->err);
 }
 
 static bool
@@ -165,7 +165,7 @@ http_delete_reply(struct conn *c, const struct delete_result *result)
         render(&h->text, STR("\"behind\":true,"));
     const struct inquiry q = {
         .kind = INQUIRY_DELETION, .flags = INQUIRY_ALL, .text = result->question};
-    const struct http_problem busy = problem_of(ERR_BUSY);
+    const struct http_problem busy = http_delete_problem(ERR_BUSY);
     if (!result->is_dry_run)
         reply_with_brokers(c, h);
     else if (q.text.n == 0)
@@ -238,7 +238,7 @@ start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
         return (struct http_problem){
             409, "older_broker",
             server_find_older_member(conn_server(c), deletion_first_release(request.kind))};
-    return err == ERR_OK ? p : problem_of(err);
+    return err == ERR_OK ? p : http_delete_problem(err);
 }
 
 /* A deletion covers the messages that the peers have announced, so it waits for a broker's first

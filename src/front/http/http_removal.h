@@ -27,6 +27,9 @@ struct http_problem http_read_filter(struct str raw, uint8_t *room, struct str *
 struct http_problem http_removal_read(const struct http_ask *ask, const struct http_params *params,
                                       struct http_removal *r);
 
+/* Explains an error of a deletion by filter, other than STALE and UNAVAILABLE. */
+struct http_problem http_delete_problem(enum err err);
+
 struct delete_result;
 /* Completes the JSON object that h->text has begun with the outcome of a deletion, and sends it. */
 void http_delete_reply(struct conn *c, const struct delete_result *result);

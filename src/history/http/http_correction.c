@@ -21,13 +21,18 @@
 #define TIME_MS_MIN INT64_C(-30610224000000)
 #define TIME_MS_MAX INT64_C(253402214400000)
 
-bool
-http_correction_admit(struct conn *c)
+struct http_problem
+http_correction_problem(struct conn *c)
 {
     struct http_problem p     = http_feature_problem(conn_server(c), FEATURE_CORRECTIONS);
     const char         *older = server_find_older_member(conn_server(c), RELEASE_0_4_0);
-    if (p.status == 0 && older)
-        p = (struct http_problem){409, "older_broker", older};
+    return p.status == 0 && older ? (struct http_problem){409, "older_broker", older} : p;
+}
+
+bool
+http_correction_admit(struct conn *c)
+{
+    const struct http_problem p = http_correction_problem(c);
     if (p.status != 0)
         http_reply_problem_with(c, conn_state(c), &p, NULL);
     return p.status == 0;
@@ -174,10 +179,7 @@ static void
 on_removed(struct conn *c, const struct delete_result *result)
 {
     if (result->err == ERR_LIMIT)
-        http_reply_problem(
-            c, conn_state(c), 507, "too_many",
-            "a limit is reached (8,192 removals of readings, 8 MiB of them, or 64 names of one "
-            "series): choose a span that includes earlier removals, or use the old names");
+        http_reply_problem(c, conn_state(c), 507, "too_many", CORRECTION_TOO_MANY);
     else
         http_delete_reply(c, result);
 }

@@ -36,6 +36,9 @@ void http_correction_fini(struct correction_read *r);
 #define CORRECTION_STRICT(names)                                                                   \
     .unknown = CORRECTION_USAGE names, .repeated = CORRECTION_USAGE names,                         \
     .bad_escape = {400, "bad_parameter", CORRECTION_USAGE names}
+#define CORRECTION_TOO_MANY                                                                        \
+    "a limit is reached (8,192 removals of readings, 8 MiB of them, or 64 names of one "           \
+    "series): choose a span that includes earlier removals, or use the old names"
 #define CORRECTION_AMBIGUOUS                                                                       \
     "one field has '+' where another has a space, so nothing was changed: write %2B for '+', or "  \
     "%20 for a space"
@@ -53,6 +56,9 @@ struct spelling {
  * it does if both fields exist. */
 enum err http_correction_spell(struct conn *c, struct correction_read *r, struct str topic,
                                struct str *field, struct spelling *s);
+
+/* Returns why history cannot be corrected, or the status 0. */
+struct http_problem http_correction_problem(struct conn *c);
 
 /* Each of these functions returns false if it has answered the request with an error. */
 

@@ -3,14 +3,20 @@
  * A query runs as a chain of range reads.  The first one reads nothing: it only gets the query a
  * turn on the reader's thread, where it is parsed.  So a query that waits holds only its text.
  *
- * A long answer leaves in pieces, and the query pauses while its client is behind. */
+ * A long answer leaves in pieces, and the query pauses while its client is behind.  It also pauses
+ * for each deletion, which is an ordinary one of front/deletions.h. */
 #include "front/http/http_range.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/topics/filter.h"
 #include "front/access.h"
+#include "front/cluster.h"
+#include "front/deletions.h"
+#include "front/http/http_feature.h"
+#include "front/http/http_removal.h"
+#include "front/past.h"
 #include "front/refusal.h"
+#include "history/http/http_correction.h"
 #include "history/server/databases.h"
 #include "front/http/http_form.h"
 #include "history/http/http_points.h"
@@ -21,8 +27,7 @@
 #include "history/decode/influx_topic.h"
 #include "history/http/routes.h"
 
-#include <stdio.h>
-
+#define ALL_POINTS STR(INFLUX_TOPIC_PREFIX "#")
 #define HEADERS                                                                                    \
     {                                                                                              \
         {STR("X-Influxdb-Version"), STR(INFLUX_VERSION)},                                          \
@@ -40,53 +45,12 @@ struct http_query {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     struct query_ticket  ticket;
     struct influx_query *query;
-    bool                 is_for_written_series, has_sent_head;
+    bool                 has_sent_head, has_deleted; /* after either, it cannot begin again */
+    bool                 is_only_looking;            /* see find_refusal() */
     uint32_t             retry_ms, holdup_ms;
 };
 
 #define QUERY_OF(t) LIST_OF(t, struct http_query, ticket)
-
-/* ---- created databases ---- */
-
-static bool
-has_right_to_database(const struct conn *c, bool (*may)(const struct conn *, struct str),
-                      struct str         name)
-{
-    struct buf filter = {0};
-    buf_sayf(&filter, INFLUX_TOPIC_PREFIX);
-    influx_topic_add_name(&filter, name);
-    buf_sayf(&filter, "/#");
-    bool has_right = !filter_problem(buf_str(&filter)) && may(c, buf_str(&filter));
-    buf_fini(&filter);
-    return has_right;
-}
-
-static void
-note_created_databases(struct conn *c, const struct influx_query *query)
-{
-    struct created_databases *all   = server_created_databases(conn_server(c));
-    uint32_t                  index = 0;
-    for (struct str name; (name = influx_query_next_created(query, &index)).p;) {
-        bool is_new = name.n < CREATED_NAME_BYTES && str_index(name, 0) == name.n;
-        for (int i = 0; i < CREATED_DATABASES_MAX; i++)
-            is_new &= !str_eq(name, str_of(all->name[i]));
-        if (is_new && has_right_to_database(c, conn_may_publish_some, name))
-            snprintf(all->name[all->next++ % CREATED_DATABASES_MAX], CREATED_NAME_BYTES, "%.*s",
-                     STR_ARG(name));
-    }
-}
-
-static struct str
-list_created_databases(struct conn *c, struct buf *out)
-{
-    const struct created_databases *all = server_created_databases(conn_server(c));
-    buf_reset(out);
-    for (int i = 0; i < CREATED_DATABASES_MAX; i++)
-        if (all->name[i][0] != '\0' &&
-            has_right_to_database(c, conn_may_subscribe, str_of(all->name[i])))
-            buf_sayf(out, "%s%c", all->name[i], 0);
-    return buf_str(out);
-}
 
 /* ---- the reads ---- */
 
@@ -138,7 +102,6 @@ send_answer(struct conn *c, struct http_query *q)
     const struct http_header headers[] = HEADERS;
     const char              *problem;
     struct buf              *answer = influx_query_answer(q->query, &problem);
-    note_created_databases(c, q->query);
     if (q->has_sent_head) {
         write_piece(c, q, buf_str(answer));
         http_stream_end(c, conn_state(c));
@@ -173,7 +136,7 @@ start_read(struct conn *c, struct http_query *q, const struct range *range)
     q->visitor.visit = range ? visit_message : NULL;
     if (q->has_sent_head)
         has_started = server_read_range(c, range ? range : &turn, &q->visitor) == ERR_OK;
-    else if (range || q->is_for_written_series)
+    else if (range || conn_may_subscribe(c, ALL_POINTS) || conn_may_publish_some(c, ALL_POINTS))
         has_started = http_range_continue(c, range ? range : &turn, &q->visitor);
     else
         has_started = http_range_start(c, &turn, &q->visitor);
@@ -209,6 +172,101 @@ send_piece(struct conn *c, struct http_conn *h)
     }
 }
 
+/* ---- changes ---- */
+
+/* The call has the query as its state here, too. */
+static void
+end_deletion(struct conn *c, enum err err)
+{
+    struct http_conn  *h     = conn_state(c);
+    struct http_query *q     = h->call_state;
+    const char        *error = err == ERR_OK ? NULL : http_delete_problem(err).detail;
+    if (err == ERR_UNAVAILABLE)
+        error = http_unavailable(c).detail;
+    else if (err == ERR_STALE)
+        error = http_delete_problem(ERR_REFUSED).detail;
+    else if (err == ERR_LIMIT && influx_query_next_change(q->query)->kind == CHANGE_READINGS)
+        error = CORRECTION_TOO_MANY;
+    if (err != ERR_BUSY)
+        influx_query_end_change(q->query, error, NULL);
+    http_set_timer(c, h, HTTP_TIMER_POLL,
+                   mono_after(server_now(conn_server(c)), err == ERR_BUSY ? RETRY_MS_MAX : 0));
+}
+
+static void
+on_deleted(struct conn *c, const struct delete_result *result)
+{
+    end_deletion(c, result->err);
+}
+
+static void
+start_deletion(struct conn *c, const struct influx_change *change)
+{
+    struct delete_request request = {.filter = change->filter, .before = DELETION_ANY_TIME};
+    if (change->kind == CHANGE_READINGS) {
+        request.kind      = DELETE_READINGS;
+        request.field     = change->field;
+        request.since.ms  = change->times.from;
+        request.before.ms = change->times.until;
+    }
+    enum err e = server_start_deletion(c, &request, on_deleted);
+    if (e != ERR_OK)
+        end_deletion(c, e);
+}
+
+static void
+make_next_change(struct conn *c, struct http_conn *h)
+{
+    struct http_query          *q       = h->call_state;
+    const struct influx_change *change  = influx_query_next_change(q->query);
+    const char                 *warning = NULL;
+    if (change && change->kind == CHANGE_DATABASE) {
+        const char *error = databases_create(c, change->database, change->policy, &warning);
+        influx_query_end_change(q->query, error, warning);
+        influx_query_set_databases(q->query, databases_list(c, &h->text));
+    } else if (change && change->kind == CHANGE_READINGS &&
+               http_correction_problem(c).status != 0) {
+        influx_query_end_change(q->query, http_correction_problem(c).detail, NULL);
+    } else if (change) {
+        q->has_deleted = true;
+        start_deletion(c, change);
+        return;
+    }
+    h->call_state = NULL;
+    start_read(c, q, NULL);
+}
+
+/* ---- the call ---- */
+
+/* As in InfluxDB, a missing right refuses the whole request.  Whatever follows a writer's CREATE,
+ * each read leaves out the topics that the writer may not read.
+ *
+ * ioBroker deletes with GET.  But any web page can make a browser send a GET without the header
+ * Origin, so a browser needs POST. */
+static struct http_problem
+find_refusal(struct conn *c, const struct http_query *q)
+{
+    const struct influx_needs needs = influx_query_needs(q->query);
+    if (needs.deletes && !conn_has_right(c, RIGHT_ADMIN))
+        return http_denied(c, HTTP_NEEDS_ADMIN);
+    if (needs.reads && !conn_may_subscribe(c, ALL_POINTS) && !conn_may_subscribe(c, STR("#")))
+        return http_denied(c, HTTP_NEEDS_SUBSCRIBE);
+    if ((needs.deletes || needs.sets_default) && q->is_only_looking)
+        return (struct http_problem){400, "bad_query", "this statement changes data: use POST"};
+    if (needs.deletes && server_past(conn_server(c)).is_behind &&
+        !server_has_caught_up(conn_server(c)))
+        return (struct http_problem){503, "unreadable",
+                                     "the broker has yet to hear from its peers: try again soon"};
+    return (struct http_problem){0};
+}
+
+static void
+continue_paused_query(struct conn *c, struct http_conn *h)
+{
+    const struct http_query *q = h->call_state;
+    (influx_query_has_piece(q->query) ? send_piece : make_next_change)(c, h);
+}
+
 static void
 free_paused_query(struct http_conn *h)
 {
@@ -217,7 +275,7 @@ free_paused_query(struct http_conn *h)
 }
 
 /* InfluxDB, too, gives up a query whose client has ended its side. */
-static const struct solo_call query_call = {.deadline        = send_piece,
+static const struct solo_call query_call = {.deadline        = continue_paused_query,
                                             .ousted          = http_call_abort,
                                             .close           = free_paused_query,
                                             .ends_with_input = true};
@@ -225,19 +283,23 @@ static const struct solo_call query_call = {.deadline        = send_piece,
 static void
 on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
-    struct http_query *q = (struct http_query *)v;
+    struct http_query  *q = (struct http_query *)v;
+    struct http_problem refusal;
     if (c && q->has_sent_head && result->err != ERR_OK) {
         break_off_answer(c);
         free_query(q);
     } else if (!http_range_end(c, result)) {
         free_query(q);
-    } else if (!q->has_sent_head && query_ticket_can_retry(&q->ticket)) {
+    } else if (!q->has_sent_head && (refusal = find_refusal(c, q)).status != 0) {
+        http_reply_problem_with(c, conn_state(c), &refusal, NULL);
+        free_query(q);
+    } else if (!q->has_sent_head && !q->has_deleted && query_ticket_can_retry(&q->ticket)) {
         q->query = influx_query_renew(q->query);
         query_ticket_enter(&q->ticket, c);
-    } else if (influx_query_has_piece(q->query)) {
+    } else if (influx_query_has_piece(q->query) || influx_query_next_change(q->query)) {
         struct http_conn *h = conn_state(c);
         h->call_state       = q;
-        send_piece(c, h);
+        continue_paused_query(c, h);
     } else if (influx_query_next_read(q->query)) {
         start_read(c, q, influx_query_next_read(q->query));
     } else {
@@ -247,13 +309,15 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
 
 /* ---- the request ---- */
 
-enum { QUERY, DATABASE, EPOCH, VALUES };
+enum { QUERY, DATABASE, POLICY, EPOCH, VALUES };
 static const struct http_param rows[] = {
     [QUERY]    = HTTP_PARAM("q", SPACED,
                             "statements in InfluxQL; "
                                "a POST may have the parameters in a form instead",
                             .is_single = true),
     [DATABASE] = HTTP_PARAM("db", SPACED, "any name", .is_single = true),
+    [POLICY]   = HTTP_PARAM("rp", SPACED, "the retention policy of sources that name none",
+                            .is_single = true),
     [EPOCH]    = HTTP_PARAM("epoch", SPACED,
                             "ns, u, ms, s, m or h: times are numbers "
                                "of this unit, and not RFC 3339"),
@@ -282,17 +346,6 @@ find_epoch_ns(struct str name)
     return 1;
 }
 
-/* A writer without the right to read sends CREATE DATABASE when it starts.  Whatever follows that,
- * each read leaves out the topics that the client may not read. */
-static bool
-is_for_written_series(const struct conn *c, struct str text)
-{
-    const struct str all = STR(INFLUX_TOPIC_PREFIX "#");
-    return conn_may_subscribe(c, all) ||
-           (conn_may_publish_some(c, all) &&
-            str_eq_nocase(str_cut(str_trim(text), 0, strlen("CREATE")), STR("CREATE")));
-}
-
 static void
 start_query(struct query_ticket *t, struct conn *c)
 {
@@ -309,20 +362,29 @@ drop_query(struct query_ticket *t)
 }
 
 static void
-begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
+begin_query(struct conn *c, struct http_conn *h, const struct http_request *http,
+            struct influx_request *request)
 {
+    struct str agent;
+    bool       is_browser = http_header_find(&http->headers, STR("User-Agent"), &agent) &&
+                      str_starts(agent, STR("Mozilla/"));
+
     struct http_query *q = mem_new(sizeof *q);
     request->now         = server_wall(conn_server(c));
     request->rules       = server_reading_rules(conn_server(c));
     request->topic_rules = server_keep_reading_rules(conn_server(c));
     request->keeps_texts = server_keeps_texts(conn_server(c));
-    request->databases   = list_created_databases(c, &h->text);
-    request->room        = &q->ticket.room;
+    request->databases   = databases_list(c, &h->text);
+    request->may_create  = databases_may_write_all(c, request->database);
+    request->may_write_unread =
+        conn_may_publish_some(c, ALL_POINTS) && !conn_may_read_all(c, ALL_POINTS);
+    request->room = &q->ticket.room;
 
     *q = (struct http_query){{NULL, do_work, on_read, wants_topic},
                              {.start = start_query, .drop = drop_query},
                              influx_query_new(request),
-                             .is_for_written_series = is_for_written_series(c, request->text)};
+                             .is_only_looking =
+                                 h->as.head || (is_browser && http->method != METHOD_POST)};
     blob_drop(request->topic_rules);
     query_ticket_enter(&q->ticket, c);
 }
@@ -337,9 +399,11 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return ERR_OK;
     struct influx_request request = {.text       = http_value_or(&a.value[QUERY], ""),
                                      .parameters = http_value_or(&a.value[VALUES], ""),
-                                     .database   = http_value_or(&a.value[DATABASE], "")};
+                                     .database   = http_value_or(&a.value[DATABASE], ""),
+                                     .policy     = http_value_or(&a.value[POLICY], "")};
     if (form.n > HTTP_FORM_BYTES_MAX ||
-        request.text.n + request.parameters.n + request.database.n > INFLUX_QUERY_BYTES_MAX) {
+        request.text.n + request.parameters.n + request.database.n + request.policy.n >
+            INFLUX_QUERY_BYTES_MAX) {
         http_reply_problem(c, h, 413, "body_too_large", "a query may have 64 KiB: split it");
     } else if (str_trim(request.text).n == 0) {
         http_reply_problem(c, h, 400, "bad_query",
@@ -348,7 +412,7 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                                         : "missing required parameter \"q\"");
     } else {
         request.epoch_ns = find_epoch_ns(http_value_or(&a.value[EPOCH], ""));
-        begin_query(c, h, &request);
+        begin_query(c, h, ask->request, &request);
     }
     return ERR_OK;
 }

@@ -151,6 +151,12 @@ condition_is_about_text(const struct influx_node *n)
            (n->right->kind == NODE_STRING || n->right->kind == NODE_PATTERN);
 }
 
+bool
+condition_is_about_time(const struct influx_node *n)
+{
+    return is_comparison(n) && (is_time(n->left) || is_time(n->right));
+}
+
 static bool
 is_topic(const struct influx_node *n)
 {
@@ -188,7 +194,7 @@ plan_condition(struct influx_run *r, struct influx_node *n, struct span *ns)
         n->right = plan_condition(r, n->right, ns);
         return !n->left ? n->right : !n->right ? n->left : n;
     }
-    if (is_comparison(n) && (is_time(n->left) || is_time(n->right))) {
+    if (condition_is_about_time(n)) {
         narrow_times(r, n, ns);
         return NULL;
     }

@@ -137,15 +137,18 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
                              .need = NEEDS_NAMES};
     q.grid                = fetch_grid(r);
     q.probe               = stage == STAGE_PROBE ? r->probe : PROBE_NONE;
+    q.takes_deleted_names = influx_is_deletion(r->statement);
     fold_connect(r);
     if (stage > STAGE_PLAN)
-        ask_for_readings(r, &q);
+        (influx_is_deletion(r->statement) ? changes_ask_for_readings : ask_for_readings)(r, &q);
     r->found       = SPAN_NONE;
     r->found_count = 0;
 
     r->source               = source_new(&q, &r->fold);
     r->read                 = source_range(r->source);
     r->read.is_continuation = true;
+    /* A deletion also has to know the fields that only earlier points have. */
+    r->read.is_newest_only &= !influx_is_deletion(r->statement) || input == INPUT_MQTT;
     return true;
 }
 
@@ -168,10 +171,22 @@ end_read(struct influx_run *r)
 static bool
 begin_statement(struct influx_run *r)
 {
+    if (influx_is_deletion(r->statement))
+        changes_check_condition(r, r->statement->condition, false);
     if (!condition_plan(r) || !plan_dimensions(r))
         return false;
     sources_begin(r);
     return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
+}
+
+/* As in InfluxDB, a client also sees the databases that it may only write to. */
+static bool
+begin_list_for_writer(struct influx_run *r)
+{
+    r->read.is_for_writer = !r->read.is_for_writer && r->query->request.may_write_unread &&
+                            influx_lists_databases(r->statement) &&
+                            begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
+    return r->read.is_for_writer;
 }
 
 static bool
@@ -191,6 +206,8 @@ continue_plan(struct influx_run *r)
             return;
         }
     sources_collect_names(r);
+    if (influx_is_deletion(r->statement))
+        changes_check_condition(r, r->condition, false);
     plan_begin(r);
     condition_resolve(r);
     sources_narrow(r);
@@ -296,6 +313,8 @@ fetch_advance(struct influx_run *r)
             r->extent = EXTENT_ALL;
             return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
         }
+        if (begin_list_for_writer(r))
+            return true;
         sources_choose(r);
         r->stage = STAGE_PLAN;
         return needs_mqtt_names(r) && begin_read(r, STAGE_MQTT_NAMES, INPUT_MQTT);
@@ -304,6 +323,9 @@ fetch_advance(struct influx_run *r)
         break;
     case STAGE_PLAN:
         continue_plan(r);
+        if (r->statement->kind == STATEMENT_DELETE && changes_have_times(r) &&
+            r->own_ns.from <= r->own_ns.until)
+            return begin_read(r, STAGE_READ, INPUT_WRITTEN);
         break;
     case STAGE_START:
         return start_reading(r);
@@ -313,10 +335,14 @@ fetch_advance(struct influx_run *r)
         end_probe(r);
         break;
     case STAGE_READ:
-        return continue_reading(r);
+        if (r->statement->kind == STATEMENT_SELECT)
+            return continue_reading(r);
+        r->stage = STAGE_WRITE;
+        break;
     case STAGE_METERS:
         return meters_plan_read(r) && influx_charge(r, STEPS_A_READ);
     case STAGE_WRITE:
+    case STAGE_CHANGE:
         break;
     }
     return false;

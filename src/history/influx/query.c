@@ -147,15 +147,12 @@ begin_statement(struct influx_query *q)
     q->shared->answer_from = q->out.n;
     if (s->kind == STATEMENT_REFUSED)
         influx_fail(q->run, "%s", q->script->problem);
-    s->has_run = true;
-    if (s->has_other_default)
-        influx_warn(q->run, WARNING_POLICY,
-                    "the default retention policy stays autogen in Hearsay: name the other policy "
-                    "in all of its writes and queries, or in none of its writes");
+    if (s->kind == STATEMENT_CREATE)
+        q->run->stage = STAGE_WRITE;
     if (s->has_duration)
         influx_warn(q->run, WARNING_DURATION,
-                    "Hearsay does not apply the duration of a retention policy: set its options "
-                    "readings and statistics instead");
+                    "Hearsay does not apply the duration of a retention policy: set readings and "
+                    "statistics in a section [topic \"$influx/DATABASE/#\"] instead");
 }
 
 static void
@@ -206,19 +203,24 @@ end_statement(struct influx_query *q)
     free_statement(q);
 }
 
-/* Returns true if the statement needs a read. */
+/* Returns true if the statement needs a read or a change. */
 static bool
 continue_statement(struct influx_query *q)
 {
-    bool is_done = q->top->statement->kind == STATEMENT_CREATE;
+    const struct influx_statement *s = q->top->statement;
+    bool is_done = s->kind == STATEMENT_CREATE || influx_is_deletion(s); /* it writes no series */
     if (q->run->source && !source_finish(q->run->source))
         return false;
     if (q->run->figures && !meters_work(q->run))
         return false;
-    while (!is_done && q->run->stage != STAGE_WRITE && !influx_has_failed(q->run))
+    while (q->run->stage < STAGE_WRITE && !influx_has_failed(q->run))
         if (fetch_advance(q->run))
             return true;
     struct influx_run *r = q->run;
+    if (is_done && r->stage == STAGE_WRITE && influx_hold_memory(r))
+        changes_list(r);
+    if (influx_query_next_change(q))
+        return true;
     if (!is_done && !influx_has_failed(r))
         is_done = r->statement->kind == STATEMENT_SELECT ? table_write(r) : show_write(r);
     sources_warn_of_tag(r);
@@ -238,14 +240,15 @@ struct influx_query *
 influx_query_new(const struct influx_request *request)
 {
     struct influx_query *q    = mem_new(sizeof *q + request->text.n + request->parameters.n +
-                                        request->database.n + request->databases.n);
+                                        request->database.n + request->policy.n);
     uint8_t             *text = (uint8_t *)(q + 1);
     q->request                = *request;
     q->request.text           = str_copy(&text, request->text);
     q->request.parameters     = str_copy(&text, request->parameters);
     q->request.database       = str_copy(&text, request->database);
-    q->request.databases      = str_copy(&text, request->databases);
+    q->request.policy         = str_copy(&text, request->policy);
     q->steps                  = INFLUX_STEPS_MAX;
+    influx_query_set_databases(q, request->databases);
     if (request->rules)
         blob_keep(request->rules);
     blob_keep(request->topic_rules);
@@ -263,6 +266,7 @@ influx_query_free(struct influx_query *q)
     blob_drop(q->request.rules);
     blob_drop(q->request.topic_rules);
     buf_fini(&q->out);
+    buf_fini(&q->databases);
     mem_free(q);
 }
 
@@ -334,13 +338,25 @@ influx_query_answer(struct influx_query *q, const char **problem)
     return q->is_valid ? &q->out : NULL;
 }
 
-struct str
-influx_query_next_created(const struct influx_query *q, uint32_t *index)
+struct influx_needs
+influx_query_needs(const struct influx_query *q)
 {
-    while (*index < q->script->count) {
-        const struct influx_statement *s = &q->script->statement[(*index)++];
-        if (s->kind == STATEMENT_CREATE && s->has_run)
-            return s->database;
+    struct influx_needs needs   = {0};
+    bool                creates = false;
+    for (uint32_t i = 0; q->is_valid && i < q->script->count; i++) {
+        const struct influx_statement *s = &q->script->statement[i];
+        creates |= s->kind == STATEMENT_CREATE;
+        needs.reads |= !creates && !influx_lists_databases(s) && s->kind != STATEMENT_REFUSED;
+        needs.sets_default |= s->default_policy.n > 0;
+        needs.deletes |= influx_is_deletion(s);
     }
-    return (struct str){0};
+    return needs;
+}
+
+void
+influx_query_set_databases(struct influx_query *q, struct str databases)
+{
+    buf_reset(&q->databases);
+    buf_append(&q->databases, databases);
+    q->request.databases = buf_str(&q->databases);
 }

@@ -8,7 +8,7 @@
  *     2. It runs the read of influx_query_next_read(), with influx_query_visit() as its visitor.
  *
  * A long answer comes in pieces.  If one is ready after step 1, the caller sends it, and repeats
- * that step.
+ * that step.  It does the same after it has carried out the changes that step 1 has asked for.
  *
  * The work includes the parsing, so all of it can happen off the loop's thread. */
 #ifndef FRONT_INFLUX_QUERY_H
@@ -17,6 +17,7 @@
 #include "base/buf.h"
 #include "front/range.h"
 #include "history/series/query_room.h"
+#include "history/series/summary.h"
 
 struct influx_query;
 struct reading_rules;
@@ -25,11 +26,37 @@ struct influx_request {
     struct str            text, parameters, database;
     int64_t               epoch_ns; /* the unit of the answer's times; 0: RFC 3339 */
     struct wall           now;
-    struct reading_rules *rules;       /* NULL: the broker has no statistics */
-    bool                  keeps_texts; /* of MQTT topics, by the option `readings` */
-    struct str            databases;   /* further ones to list, each followed by a zero byte */
-    struct reading_rules *topic_rules; /* the same as `rules`, but never NULL */
-    struct query_room    *room;        /* has to outlive the query */
+    struct reading_rules *rules;            /* NULL: the broker has no statistics */
+    bool                  keeps_texts;      /* of MQTT topics, by the option `readings` */
+    struct str            databases;        /* the result of databases_list() */
+    struct reading_rules *topic_rules;      /* the same as `rules`, but never NULL */
+    struct query_room    *room;             /* has to outlive the query */
+    struct str            policy;           /* for the sources that name none; may be empty */
+    bool                  may_create;       /* the client may write all of `database` */
+    bool                  may_write_unread; /* it may write points, and may not read all */
+};
+
+enum influx_change_kind {
+    CHANGE_DATABASE, /* creates a database, and sets its default policy unless that is empty */
+    CHANGE_TOPICS,   /* deletes everything that the filter matches */
+    CHANGE_READINGS, /* removes the readings of one topic and field within the times */
+};
+
+struct influx_change {
+    enum influx_change_kind kind;
+    union {
+        struct str database, filter;
+    };
+    union {
+        struct str policy, field;
+    };
+    struct span times;
+};
+
+/* The things that a request does, besides listing or creating databases and policies. */
+struct influx_needs {
+    bool reads; /* before any CREATE */
+    bool sets_default, deletes;
 };
 
 /* Copies the texts, and takes its own reference to the rules. */
@@ -39,8 +66,8 @@ void                 influx_query_free(struct influx_query *q);
 /* Frees the query, and returns one that begins the same request again. */
 struct influx_query *influx_query_renew(struct influx_query *q);
 
-/* Works for some milliseconds.  Returns true if the query now has a piece, needs a read, or is
- * complete. */
+/* Works for some milliseconds.  Returns true if the query now has a piece, needs a read or a
+ * change, or is complete. */
 bool influx_query_work(struct influx_query *q);
 bool influx_query_has_piece(const struct influx_query *q);
 /* The result is valid until the next work.  If its statement fails later, the error follows it. */
@@ -54,8 +81,14 @@ bool influx_query_wants_topic(struct influx_query *q, struct str topic);
 /* Returns the remaining JSON of a complete query, whose memory the caller may take.  Returns NULL,
  * and sets *problem, if the request cannot be parsed. */
 struct buf *influx_query_answer(struct influx_query *q, const char **problem);
-/* Returns the next database that a complete query has created, or else p is NULL.  Begin with
- * *index = 0. */
-struct str influx_query_next_created(const struct influx_query *q, uint32_t *index);
+
+/* Call it after the first work, and before any change. */
+struct influx_needs influx_query_needs(const struct influx_query *q);
+/* Returns the change that the query waits for, or NULL.  It is valid until the next work. */
+const struct influx_change *influx_query_next_change(struct influx_query *q);
+/* Takes the outcome of that change.  Both texts may be NULL. */
+void influx_query_end_change(struct influx_query *q, const char *error, const char *warning);
+/* Replaces the request's `databases` for the further statements. */
+void influx_query_set_databases(struct influx_query *q, struct str databases);
 
 #endif

@@ -16,6 +16,7 @@
  *     meters.c      fills the cells of increase() and average(), with reads of their own
  *     stream.c      computes the results of a call for one group
  *     table.c       joins the streams; show.c makes lists instead; answer.c writes the JSON
+ *     changes.c     lists the changes of a statement that creates or deletes
  *
  * A subquery is a run of its own, whose table goes into the fold of its parent.  After
  * influx_fail(), the functions may go on, but their results are not used. */
@@ -261,6 +262,7 @@ enum influx_stage {
     STAGE_READ,          /* once for each input and reach */
     STAGE_METERS,        /* the reads of increase() and average() */
     STAGE_WRITE,
+    STAGE_CHANGE, /* the caller carries out the changes */
 };
 
 /* How many of the sources' series STAGE_WRITTEN_NAMES lists (sources.c). */
@@ -404,8 +406,8 @@ struct influx_query {
     uint32_t              index;     /* of the current statement */
     struct influx_run    *top, *run; /* its run, and the one that works, which may be a subquery */
     struct influx_shared *shared;
-    int64_t               steps; /* the remaining budget of the request */
-    struct buf            out;
+    int64_t               steps;          /* the remaining budget of the request */
+    struct buf            out, databases; /* the latter has those of the request */
 };
 
 /* ---- query.c ---- */
@@ -447,6 +449,9 @@ struct influx_value names_keep_value(struct influx_run *r, struct influx_value v
 
 /* ---- sources.c ---- */
 
+/* Returns the default policy that has been set, or an empty text.  p is NULL if nobody has created
+ * the database. */
+struct str sources_default_policy(const struct influx_run *r, struct str database);
 /* Sets the filter for STAGE_WRITTEN_NAMES. */
 void sources_begin(struct influx_run *r);
 /* Returns true if that stage has skipped series on which the plan may depend. */
@@ -490,6 +495,7 @@ struct str condition_find_literal(struct influx_run *r, const struct influx_node
 struct str condition_find_topic(struct influx_run *r, const struct influx_node *n);
 /* Returns true if the node compares a name with a string or a pattern. */
 bool condition_is_about_text(const struct influx_node *n);
+bool condition_is_about_time(const struct influx_node *n);
 /* Returns true if the tags that the key has rule out the condition, unless fields hide them.  It
  * also works before condition_resolve(). */
 bool condition_contradicts(struct influx_run *r, const struct influx_node *n,
@@ -652,6 +658,17 @@ bool table_write(struct influx_run *r);
 bool show_write(struct influx_run *r);
 /* Returns a shown group, in the order of the answer. */
 struct influx_group *table_group_at(const struct influx_run *r, uint32_t index);
+
+/* ---- changes.c ---- */
+
+/* Fails a deletion with a condition that it cannot have.  Call it before condition_plan(), and
+ * again before condition_resolve(), when the fields are known. */
+void changes_check_condition(struct influx_run *r, const struct influx_node *n, bool is_below_or);
+bool changes_have_times(const struct influx_run *r);
+/* Completes the query and r->fold for the read of a deletion with times. */
+void changes_ask_for_readings(struct influx_run *r, struct series_query *q);
+/* Moves on from STAGE_WRITE to STAGE_CHANGE. */
+void changes_list(struct influx_run *r);
 
 /* ---- answer.c ---- */
 

@@ -102,7 +102,8 @@ add_items(struct influx_run *r, enum influx_input input, const struct influx_nam
             add_tags(r, s, measurements[i]);
 }
 
-/* Any name of a database works, but the shell's `use` only takes one that is listed. */
+/* Any name of a database works, but the shell's `use` only takes one that is listed.  A writer such
+ * as Varken sets its default policy only if its database is not listed. */
 static void
 add_defaults(struct influx_run *r)
 {
@@ -110,15 +111,23 @@ add_defaults(struct influx_run *r)
     if (r->statement->kind == STATEMENT_DATABASES) {
         names_add(r, &r->list, STR(""), STR("hearsay"));
         names_add(r, &r->list, STR(""), STR("telegraf"));
-        if (request->database.n > 0)
+        if (request->database.n > 0 && !request->may_create)
             names_add(r, &r->list, STR(""), request->database);
-        for (size_t at = 0; at < request->databases.n;)
-            at += names_add(r, &r->list, STR(""), str_of((const char *)request->databases.p + at))
-                      ->text.n +
-                  1;
+        for (struct str rest = request->databases; rest.n > 0; str_take_until(&rest, '\0'))
+            names_add(r, &r->list, STR(""), str_take_until(&rest, '\0'));
     }
-    if (r->statement->kind == STATEMENT_POLICIES && r->list.count != 1)
+    const struct str alias = sources_default_policy(r, r->statement->sources->database);
+    if (r->statement->kind == STATEMENT_POLICIES && (r->list.count != 1 || alias.n > 0))
         names_add(r, &r->list, STR(""), DEFAULT_POLICY);
+    if (r->statement->kind == STATEMENT_POLICIES && alias.n > 0)
+        names_add(r, &r->list, STR(""), alias);
+}
+
+static bool
+is_default_policy(const struct influx_run *r, struct str policy)
+{
+    const struct str alias = sources_default_policy(r, r->statement->sources->database);
+    return r->list.count == 1 || str_eq(policy, alias.n > 0 ? alias : DEFAULT_POLICY);
 }
 
 /* ---- writing ---- */
@@ -149,8 +158,7 @@ write_item(struct influx_run *r, const struct influx_name *item)
     if (s->kind == STATEMENT_FIELD_KEYS)
         buf_sayf(out, ",\"%s\"", types[sources_type_of(item->kinds)]);
     else if (s->kind == STATEMENT_POLICIES)
-        buf_sayf(out, ",\"0s\",\"168h0m0s\",1,%s",
-                 r->list.count == 1 || str_eq(text, DEFAULT_POLICY) ? "true" : "false");
+        buf_sayf(out, ",\"0s\",\"168h0m0s\",1,%s", is_default_policy(r, text) ? "true" : "false");
 }
 
 /* Counts the item, and writes the count after the last item of its series. */

@@ -7,9 +7,9 @@
  * series, lists and patterns skip the topics' own measurements, so that their results match
  * InfluxDB's.
  *
- * No default policy is stored.  A writer that names none writes to autogen, so a policy that the
- * database lacks stands for autogen.  A source without a policy reads autogen, or else the only
- * policy that its measurement has.
+ * A writer that names no policy writes to autogen.  So the database's default policy is read as if
+ * its name were autogen, and so is a policy that the database lacks.  If no default has been set, a
+ * source without a policy reads autogen, or else the only policy that its measurement has.
  *
  * A panel usually shows a few of a measurement's series, and listing hundreds of others would take
  * a large part of its time.  So a SELECT first makes a *short list*, without the series whose tags
@@ -24,6 +24,27 @@
 struct measurement {
     struct str default_policy; /* empty if there are several, and none is autogen */
 };
+
+/* ---- policies ---- */
+
+struct str
+sources_default_policy(const struct influx_run *r, struct str database)
+{
+    for (struct str rest = r->query->request.databases; rest.n > 0;) {
+        const struct str name = str_take_until(&rest, '\0'), policy = str_take_until(&rest, '\0');
+        if (str_eq(name, database))
+            return policy.n > 0 ? policy : STR("");
+    }
+    return (struct str){0};
+}
+
+/* Returns autogen for the default policy, which an empty name stands for once it has been set. */
+static struct str
+resolve_policy(const struct influx_run *r, struct str database, struct str policy)
+{
+    const struct str alias = sources_default_policy(r, database);
+    return alias.n > 0 && (policy.n == 0 || str_eq(policy, alias)) ? DEFAULT_POLICY : policy;
+}
 
 /* ---- series ---- */
 
@@ -48,7 +69,7 @@ make_written_series(struct influx_run *r, struct influx_name *name)
     *s = (struct influx_series){INPUT_WRITTEN, name->owner, .tag = (void *)(s + 1), key.tag_count};
     uint8_t *text  = (uint8_t *)(s->tag + key.tag_count);
     s->database    = str_copy(&text, key.database);
-    s->policy      = str_copy(&text, key.policy);
+    s->policy      = resolve_policy(r, key.database, str_copy(&text, key.policy));
     s->measurement = str_copy(&text, key.measurement);
     for (uint32_t i = 0; i < key.tag_count; i++) {
         s->tag[i].key   = str_copy(&text, key.tag[i].key);
@@ -124,6 +145,8 @@ sources_begin(struct influx_run *r)
             continue;
         if (n->database.n == 0)
             n->database = s->database.n > 0 ? s->database : r->query->request.database;
+        n->policy =
+            resolve_policy(r, n->database, n->policy.n > 0 ? n->policy : r->query->request.policy);
         n->literal = condition_find_literal(r, n);
         is_any |= database.n > 0 && !str_eq(database, n->database);
         database = n->database;
@@ -156,7 +179,7 @@ wants_written_names(struct influx_run *r, struct str topic)
     struct influx_key key;
     if (!influx_topic_parse(topic, room, &key))
         return false;
-    names_add(r, &r->policies, key.database, key.policy);
+    names_add(r, &r->policies, key.database, resolve_policy(r, key.database, key.policy));
     const struct influx_node *source = r->statement->sources;
     while (source && !has_measurement(r, source, key.database, key.measurement))
         source = source->next;
@@ -201,13 +224,9 @@ sources_need_full_list(const struct influx_run *r)
 static bool
 lacks_database(const struct influx_run *r, const struct influx_node *source)
 {
-    struct str known = r->query->request.databases;
     if (!source || source->database.n == 0 || r->policies.count > 0 ||
-        r->statement->kind == STATEMENT_DATABASES)
+        r->statement->kind == STATEMENT_DATABASES || sources_default_policy(r, source->database).p)
         return false;
-    while (known.n > 0)
-        if (str_eq(str_take_until(&known, '\0'), source->database))
-            return false;
     return !str_eq(source->database, STR("hearsay")) && !str_eq(source->database, STR("telegraf"));
 }
 
@@ -303,7 +322,7 @@ sources_choose(struct influx_run *r)
                     "database not found: it has no points that you may read, so check its spelling "
                     "and your rights");
     choose_written_series(r);
-    if (s->kind == STATEMENT_DATABASES || s->kind == STATEMENT_POLICIES)
+    if (influx_lists_databases(s) || (influx_is_deletion(s) && !find_only_measurement(s).p))
         return;
     r->has_consumer = has_mqtt_measurement(r, CONSUMER);
     for (const struct influx_node *n = s->sources; n; n = n->next)
@@ -412,9 +431,12 @@ sources_note_name(void *run, struct str topic, struct str path, unsigned kinds)
     struct influx_run   *r     = run;
     struct influx_names *names = &r->names[r->input];
     uint8_t              room[FIELD_PATH_BYTES_MAX];
-    bool                 needs_fields =
-        r->statement->kind == STATEMENT_SELECT || r->statement->kind == STATEMENT_FIELD_KEYS;
-    const struct str field = needs_fields ? body_field_flatten(path, room) : STR("");
+    bool                 needs_paths  = influx_is_deletion(r->statement);
+    bool                 needs_fields = needs_paths || r->statement->kind == STATEMENT_SELECT ||
+                        r->statement->kind == STATEMENT_FIELD_KEYS;
+    const struct str field = needs_paths    ? path
+                             : needs_fields ? body_field_flatten(path, room)
+                                            : STR("");
     if (r->input == INPUT_MQTT)
         kinds &= r->query->request.keeps_texts ? KIND_NUMBER | KIND_TEXT : KIND_NUMBER;
     if (kinds == 0 || !begin_listing(r, topic))

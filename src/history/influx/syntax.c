@@ -441,7 +441,8 @@ parse_select(struct parser *p, struct influx_statement *s)
 {
     s->columns = parse_list(p, parse_column);
     if (is_at(p, "INTO"))
-        stop_parsing(p, true, "SELECT INTO is not supported by Hearsay, whose /query only reads");
+        stop_parsing(p, true,
+                     "SELECT INTO is not supported by Hearsay: query the original measurement");
     expect(p, "FROM");
     s->sources   = parse_list(p, parse_source_or_subquery);
     s->condition = skip(p, "WHERE") ? parse_expression(p) : NULL;
@@ -540,6 +541,8 @@ parse_show(struct parser *p, struct influx_statement *s)
         s->database = parse_name(p)->text;
     s->sources       = influx_script_new(p->script, sizeof *s->sources);
     s->sources->kind = NODE_STAR;
+    if (influx_lists_databases(s)) /* a condition would let a writer guess tags */
+        return;
     if (skip(p, "FROM"))
         s->sources = parse_list(p, parse_source);
     if (s->kind == STATEMENT_TAG_VALUES)
@@ -584,19 +587,41 @@ parse_create(struct parser *p, struct influx_statement *s)
             s->has_duration |= !is_of_shard && p->token.integer > 0;
             advance(p);
         } else if (skip(p, "NAME")) {
-            s->has_other_default = !str_eq(parse_name(p)->text, STR(INFLUX_DEFAULT_POLICY));
+            s->default_policy = parse_name(p)->text;
         } else if (skip(p, "DEFAULT")) {
-            s->has_other_default = !str_eq(policy, STR(INFLUX_DEFAULT_POLICY));
+            s->default_policy = policy;
         } else if (parse_count(p, "REPLICATION") == 0) {
             return;
         }
     }
 }
 
+/* The first word is DELETE or DROP.  As in InfluxDB, a deletion covers all policies. */
+static void
+parse_deletion(struct parser *p, struct influx_statement *s)
+{
+    s->kind = is_at(p, "DROP") ? STATEMENT_DROP : STATEMENT_DELETE;
+    advance(p);
+    if (s->kind == STATEMENT_DROP && !skip(p, "SERIES")) {
+        expect(p, "MEASUREMENT");
+        s->sources = parse_name(p);
+        return;
+    }
+    if (!is_at(p, "FROM") && !is_at(p, "WHERE"))
+        fail_expecting(p, "FROM, WHERE");
+    s->sources       = influx_script_new(p->script, sizeof *s->sources);
+    s->sources->kind = NODE_STAR;
+    if (skip(p, "FROM"))
+        s->sources = parse_list(p, parse_name_or_pattern);
+    if (is_at(p, "."))
+        stop_parsing(p, false, "a deletion cannot name a database or a retention policy");
+    s->condition = skip(p, "WHERE") ? parse_expression(p) : NULL;
+}
+
 static void
 parse_statement(struct parser *p, struct influx_statement *s)
 {
-    static const char *const others[] = {"CREATE", "DROP", "DELETE", "ALTER",   "GRANT", "REVOKE",
+    static const char *const others[] = {"CREATE", "DROP", "ALTER",  "GRANT",   "REVOKE",
                                          "SET",    "KILL", "INSERT", "EXPLAIN", NULL};
     struct influx_scanner    ahead    = p->scanner;
     const struct str         second   = influx_scan(&ahead).text;
@@ -614,10 +639,14 @@ parse_statement(struct parser *p, struct influx_statement *s)
     else if ((is_at(p, "CREATE") && str_eq_nocase(second, STR("DATABASE"))) ||
              ((is_at(p, "CREATE") || is_at(p, "ALTER")) && str_eq_nocase(second, STR("RETENTION"))))
         parse_create(p, s);
+    else if (is_at(p, "DELETE") ||
+             (is_at(p, "DROP") &&
+              (str_eq_nocase(second, STR("SERIES")) || str_eq_nocase(second, STR("MEASUREMENT")))))
+        parse_deletion(p, s);
     else if (skip(p, "SHOW"))
         parse_show(p, s);
     else if (is_at_any(p, others))
-        refuse_statement(p, "", "whose /query only reads, with SELECT and SHOW");
+        refuse_statement(p, "", "which has SELECT, SHOW, DELETE, DROP SERIES and DROP MEASUREMENT");
     else
         fail_expecting(p, "SELECT, SHOW");
     if (p->token.kind != TOKEN_END)

@@ -1,7 +1,7 @@
 /* syntax.h - parses the statements of InfluxQL that Hearsay answers (docs/reference/INFLUXQL.md).
  *
  * The parser only checks the form.  It keeps a valid statement that Hearsay does not answer, such
- * as DROP, as a refusal, and ignores the text after it. */
+ * as GRANT, as a refusal, and ignores the text after it. */
 #ifndef FRONT_INFLUX_SYNTAX_H
 #define FRONT_INFLUX_SYNTAX_H
 
@@ -88,7 +88,9 @@ enum influx_statement_kind {
     STATEMENT_TAG_KEYS,
     STATEMENT_TAG_VALUES,
     STATEMENT_SERIES,
-    STATEMENT_CREATE,  /* changes nothing: databases and policies need no creation */
+    STATEMENT_CREATE, /* also ALTER */
+    STATEMENT_DELETE,
+    STATEMENT_DROP,    /* of series or of a measurement */
     STATEMENT_REFUSED, /* the script's `problem` says why */
 };
 
@@ -106,14 +108,26 @@ struct influx_statement {
     struct str          database;       /* after ON */
     enum influx_listing listing;
     bool                has_duration;   /* a policy would remove old points */
-    bool             has_other_default; /* a policy other than autogen would become the default */
-    bool             is_descending;
-    enum influx_fill fill;
-    double           fill_value;
-    uint32_t         limit, offset, series_limit, series_offset; /* a limit of 0 is none */
-    struct str       zone;                                       /* p is NULL without tz() */
-    bool             has_run;
+    struct str          default_policy; /* empty if the statement sets none */
+    bool                is_descending;
+    enum influx_fill    fill;
+    double              fill_value;
+    uint32_t            limit, offset, series_limit, series_offset; /* a limit of 0 is none */
+    struct str          zone;                                       /* p is NULL without tz() */
 };
+
+static inline bool
+influx_is_deletion(const struct influx_statement *s)
+{
+    return s->kind == STATEMENT_DELETE || s->kind == STATEMENT_DROP;
+}
+
+/* A client may send these statements with only the right to write. */
+static inline bool
+influx_lists_databases(const struct influx_statement *s)
+{
+    return s->kind == STATEMENT_DATABASES || s->kind == STATEMENT_POLICIES;
+}
 
 struct influx_script {
     struct influx_statement statement[INFLUX_STATEMENTS_MAX];

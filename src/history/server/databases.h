@@ -1,13 +1,16 @@
-/* databases.h - the names that CREATE DATABASE has been given since the broker started.
+/* databases.h - what a broker keeps of InfluxQL's CREATE and ALTER.
  *
  * A database needs no creation, and is listed once it has points.  But the `influx` shell only lets
- * its user write to a listed one, so the newest names are listed, too. */
+ * its user write to a listed one, so the newest names are kept in memory, and are listed, too.
+ *
+ * A default retention policy belongs to the cluster.  Its record (server/sections/sections.h) has
+ * the names of the database and of the policy, each followed by a zero byte. */
 #ifndef FRONT_DATABASES_H
 #define FRONT_DATABASES_H
 
-#include "base/str.h"
+#include "base/buf.h"
 
-struct server;
+struct conn;
 
 enum { CREATED_DATABASES_MAX = 32, CREATED_NAME_BYTES = 128 };
 
@@ -16,6 +19,13 @@ struct created_databases {
     uint32_t next;                                            /* the one to replace */
 };
 
-struct created_databases *server_created_databases(struct server *s);
+/* Notes the database, and makes `policy` its default unless that is empty.  Returns NULL or a
+ * static error, and may set *warning to a static text. */
+const char *databases_create(struct conn *c, struct str database, struct str policy,
+                             const char **warning);
+/* Fills `out` with the databases that the client may read or write, in the form of the records. The
+ * first entry for a database counts, and its policy may be empty. */
+struct str databases_list(struct conn *c, struct buf *out);
+bool       databases_may_write_all(const struct conn *c, struct str database);
 
 #endif

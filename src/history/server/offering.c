@@ -68,9 +68,3 @@ server_dropped_tags(const struct server *s)
 {
     return str_of(s->config->influx_drop_tags);
 }
-
-struct created_databases *
-server_created_databases(struct server *s)
-{
-    return &s->history->created_databases;
-}

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "history/store/newest.h"
+#include "core/topics/deletions.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
@@ -217,6 +218,14 @@ choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed
     buf_append(&q->feeds, (struct str){(const uint8_t *)&chosen, sizeof chosen});
 }
 
+/* A removal of readings leaves the messages, so the names of their fields are no secret. */
+static bool
+may_have_deleted_names(const struct statistics *st, const struct kept_topic *t)
+{
+    return repair_is_due_for(&t->messages, SPAN_ALL) ||
+           (repair_is_due(t, SPAN_ALL) && deletions_concern(st->settings.deletions, t->name));
+}
+
 static void
 choose_topic(struct statistics_query *q, int64_t id)
 {
@@ -227,7 +236,8 @@ choose_topic(struct statistics_query *q, int64_t id)
     if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
         (s->allows && !s->allows(s->allows_ctx, t->name)) ||
         (t->is_partial && lacks_a_field(q, t)) ||
-        (s->query.need == NEEDS_NAMES && repair_is_due(t, SPAN_ALL)))
+        (s->query.need == NEEDS_NAMES && !s->query.takes_deleted_names &&
+         may_have_deleted_names(q->part.st, t)))
         return;
     struct claim            *claim = planner_claim(&s->planner, t->name, id);
     const struct held_topic *held  = held_find(&s->held, t->name);

@@ -1,0 +1,298 @@
+"""Broken if a program that writes to InfluxDB cannot start, or if its policies, types or deletions work differently."""
+
+import contextlib
+import sqlite3
+import subprocess
+import sys
+import time
+import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support import charts, rights
+from support.cluster import ROOT, Http, wait_for
+from support.endpoint import Endpoint
+from support.hooks import hook, reports
+from support.hooks import start as start_with_hooks
+from support.influx import influxd, need
+from support.line_protocol import OLD, select, start, write
+from support.mixed_cluster import RELEASE_0_4
+from support.releases import build
+
+WEEK = 7 * 86400
+RECENT = int(time.time()) // 3600 * 3600 - 7200
+
+
+def query(text, method="GET", **more):
+    return method, "/query?" + urllib.parse.urlencode({"q": text, "db": "home", **more}), None
+
+
+def points(lines, path="/write", **more):
+    return "POST", path + "?" + urllib.parse.urlencode({"db": "home", "precision": "s", **more}), lines
+
+
+def result(broker, text, login=None, **more):
+    return broker.http(*query(text, **more), rights.authorization(login) if login else {}).json()["results"][-1]
+
+
+def names(broker, text, login=None, **more):
+    return [row[0] for row in result(broker, text, login, **more)["series"][0]["values"]]
+
+
+def values(broker, source):
+    return [row[1] for row in select(broker, f"SELECT v FROM {source}")]
+
+
+def deletions(broker):
+    return broker.http("GET", "/deletions").json()["deletions"]
+
+
+def at(seconds):
+    return time.strftime("'%Y-%m-%dT%H:%M:%S.000Z'", time.gmtime(RECENT + seconds))
+
+
+def iobroker():
+    """These requests follow DatabaseInfluxDB1x.ts and main.ts of ioBroker.influxdb."""
+    state, line = '"zigbee.0.boiler"', 'zigbee.0.boiler value={},ack=true,q=0,from="system.adapter.zigbee.0" {}'.format
+    yield query('create database "home"', "POST", db="")
+    yield query('SHOW RETENTION POLICIES ON "home"')
+    yield query(
+        'ALTER RETENTION POLICY "autogen" ON "home" DURATION 31536000s REPLICATION 1 SHARD DURATION 604800s DEFAULT'
+    )
+    yield points("\n".join(line(60 + i, RECENT + i) for i in range(9)), rp="")
+    yield points(line("true", RECENT + 9))
+    yield query(
+        f"SELECT value from {state} WHERE time <= {at(1)} ORDER BY time DESC LIMIT 1;"
+        f"SELECT mean(value) as val from {state} WHERE  time > {at(1)} AND  time < {at(7)} GROUP BY time(2000ms) "
+        f"fill(previous) ORDER BY time ASC LIMIT 500;SELECT value from {state} WHERE time >= {at(7)} LIMIT 1"
+    )
+    for times in f"= {at(3)}", f">= {at(5)} AND time <= {at(6)}", f"<= {at(1)}", ">= '2000-01-01T00:00:00.000Z'":
+        yield query(f"DELETE FROM {state} WHERE time {times}")
+        yield query(f"SELECT * FROM {state}")
+        yield points(line(20, RECENT + 3))
+        yield query(f"SELECT * FROM {state} WHERE time = {at(3)}")
+
+
+def openhab():
+    """These follow openHAB's InfluxDB1RepositoryImpl and its query creator, which always name a policy."""
+    yield query("CREATE DATABASE oh WITH DURATION 52w NAME year", "POST")
+    yield "GET", "/ping", None
+    yield points(f"air,item=Hall value=20.5 {RECENT}000000000", db="oh", rp="year", precision="n", consistency="one")
+    yield points(f"air,item=Hall value=21 {RECENT + 1}\nair,item=Attic value=30 {RECENT + 2}", db="oh")
+    for source in '"year"."air"', "air":
+        text = f'SELECT "value"::field,"item"::tag FROM {source} WHERE item = \'Hall\' AND time >= {at(0)}'
+        yield query(text + " ORDER BY time DESC LIMIT 10;", db="oh", epoch="ms")
+        yield query(f"SELECT count(value), last(value) FROM {source} GROUP BY item; SHOW SERIES", db="oh")
+
+
+def varken():
+    """These follow Varken's dbmanager.py.  InfluxDB 1.6 lacks /api/v2/write, so `rp` stands for the bucket."""
+    yield query('CREATE DATABASE "varken"', "POST", db="varken")
+    yield query('SHOW RETENTION POLICIES ON "varken"', db="varken")
+    policy = '"varken 30d-1h" ON "varken" DURATION 30d REPLICATION 1 SHARD DURATION 1h DEFAULT'
+    yield query(f"CREATE RETENTION POLICY {policy}", "POST", db="varken")
+    yield points(f"Tautulli,server=1 streams=2i {RECENT}", db="varken", rp="varken 30d-1h")
+    yield points(f"Tautulli,server=1 streams=3i {RECENT + 1}", db="varken")
+    yield query('SELECT * FROM Tautulli; SELECT * FROM "varken 30d-1h".Tautulli', db="varken")
+
+
+def other_deletions():
+    yield query("CREATE RETENTION POLICY long ON home DURATION INF REPLICATION 1", "POST")
+    keys = "m", "m,k=a", "m,k=a,z=1", "m,k=b/#", "m2,k=a", "n,k=c"
+    for text in (
+        "DROP SERIES FROM m WHERE k = 'a' AND z = ''",
+        "DROP SERIES WHERE k =~ /^[ab]/",
+        "DROP SERIES FROM /^m/",
+        "DROP MEASUREMENT m",
+        "DELETE FROM m, n WHERE k != 'a'",
+        f"DELETE WHERE k = 'a' AND time > {at(0)}",
+        "DELETE FROM n WHERE time < now()",
+    ):
+        for policy, value in ("autogen", 1), ("long", 2):
+            yield points("\n".join(f"{key} v={value} {RECENT + s}" for key in keys for s in (0, 1, 86400)), rp=policy)
+        yield query(text, "POST")
+        yield query("SELECT v FROM /^[mn]2?$/ GROUP BY k, z")
+        yield query("SELECT sum(v) FROM m, m2, n", rp="long")
+
+
+def essence(answer):
+    results = answer.json().get("results", [answer.json()]) if answer.body else []
+    return answer.status, [(one.get("series"), one.get("error")) for one in results]
+
+
+@pytest.mark.long
+def test_real_writers_get_the_answers_of_influxdb(cluster):
+    broker = start(cluster)
+    with influxd(cluster.folder + "/influxdb") as reference, Http(broker.port) as http:
+        for request in *iobroker(), *openhab(), *varken(), *other_deletions():
+            assert essence(http(*request)) == essence(reference(*request)), request
+
+
+@pytest.mark.both_engines
+def test_a_writer_lists_its_databases_and_cannot_delete(cluster):
+    broker = rights.start_closed(cluster)
+    for database in "home", "read", "secret":
+        rights.ask(broker, *points("m v=1", db=database))
+    writer = rights.add_user(broker, "writer", publish=["$influx/home/#", "$influx/new/#"])
+    both = rights.add_user(broker, "both", publish=["$influx/home/+/m/#"], subscribe=["$influx/read/#"])
+    assert names(broker, "show databases", writer, db="new") == ["hearsay", "home", "telegraf"]
+    assert names(broker, "show databases", both, db="") == ["hearsay", "home", "read", "telegraf"]
+    default = "ALTER RETENTION POLICY year ON home DEFAULT"
+    assert "whole database" in result(broker, default, both)["error"]
+    assert names(broker, default + "; SHOW RETENTION POLICIES", writer) == ["autogen", "year"]
+    for text in "DELETE FROM m", "CREATE DATABASE home; DROP MEASUREMENT m", "DROP SERIES FROM /./":
+        assert [broker.http(*query(text), rights.authorization(login)).status for login in (writer, both)] == [403, 403]
+    admin = rights.authorization(rights.ADMIN_LOGIN)
+    assert broker.http(*query("DELETE FROM m"), {**admin, "User-Agent": "Mozilla/5.0"}).status == 400
+    assert "series" in result(broker, "SELECT v FROM year.m", rights.ADMIN_LOGIN)
+    assert result(broker, "DROP MEASUREMENT m; SELECT v FROM m", rights.ADMIN_LOGIN) == {"statement_id": 1}
+    assert "series" in result(broker, "SELECT v FROM secret..m", rights.ADMIN_LOGIN)
+
+
+@pytest.mark.ci
+@pytest.mark.both_engines
+def test_a_default_policy_reaches_each_broker_and_survives_a_restart(cluster):
+    first, second = cluster.make(2)
+    wait_for(lambda: result(first, 'CREATE DATABASE home WITH NAME "a b"') == {"statement_id": 0}, what="the members")
+    for i, bucket in enumerate(["home", "home/a b", "home/other"]):
+        assert first.http(*points(f"m v={i} {OLD + i}", "/api/v2/write", bucket=bucket)).status == 204
+    for _ in range(2):
+        wait_for(lambda: values(second, "other.m") == [2] and values(second, "m") == [0, 1], what="the policy")
+        assert values(second, '"a b".m') == values(second, "autogen.m") == [0, 1]
+        assert [row[0] for row in select(second, "SHOW RETENTION POLICIES") if row[-1]] == ["a b"]
+        assert names(second, "SELECT v FROM m", rp="other", epoch="s") == [OLD + 2]
+        second.restart()
+    result(first, "ALTER RETENTION POLICY autogen ON home DEFAULT")
+    wait_for(lambda: values(second, "m") == [0], what="the change")
+
+
+@pytest.mark.ci
+def test_a_default_policy_only_warns_while_an_older_member_is_away(cluster):
+    new, old = cluster.make(2, start=False)
+    old.program = build(RELEASE_0_4)
+    new.start(), old.start()
+    cluster.wait_linked()
+    old.stop()
+    assert "stays autogen" in result(new, "CREATE DATABASE home WITH NAME year")["messages"][0]["text"]
+    assert names(new, "SHOW RETENTION POLICIES") == ["autogen"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("options", [[], ["--readings", "10y"]])
+def test_a_deletion_takes_only_the_points_that_it_names(cluster, options):
+    [broker], ns = cluster.make(1, args=options), OLD * 10**9
+    write(broker, f'm v=1 {ns + 1}\nm v=2 {ns + 2}\nm v=3,a.b="x" {ns + 10**9 + 5}\nm v=4 {ns + 10**10}', "db=home")
+    broker.publish("hall", '{"v":7}')
+    for text, error in {
+        "DELETE FROM m WHERE v > 2": "fields not supported",
+        "DELETE FROM m WHERE \"a.b\" != 'x'": "fields not supported",
+        f"DELETE FROM m WHERE time = {ns + 1} OR time > 0": "OR with time",
+        "DROP SERIES FROM m WHERE time > 0": "doesn't support time",
+        f"DELETE FROM m WHERE time >= {ns + 2}": "one millisecond",
+        "DELETE FROM hall": "hearsay delete",
+    }.items():
+        assert error in result(broker, text)["error"], text
+    for text in "DROP MEASUREMENT x", "DELETE WHERE topic = 'hall'", f"DELETE FROM m WHERE time <= {ns}":
+        assert result(broker, text) == {"statement_id": 0}
+    assert deletions(broker) == []
+    result(broker, f"DELETE FROM m WHERE time > {ns + 2} AND time <= {ns + 10**9 + 5}")
+    assert [row[1:] for row in select(broker, 'SELECT v, "a.b" FROM m')] == [[1, None], [2, None], [4, None]]
+    result(broker, "DROP SERIES FROM /.*/")
+    assert (values(broker, "m"), values(broker, "hall")) == ([], [7])
+
+
+@pytest.mark.ci
+def test_many_deletions_at_once_find_points_that_have_no_messages(cluster):
+    broker = start(cluster)
+    charts.import_text(broker, "".join(f'm v={i},s="x" {OLD + i}\n' for i in range(14)), "--database", "home")
+    with ThreadPoolExecutor(12) as pool:
+        text = "DELETE FROM m WHERE time = {}s; SELECT * FROM m".format
+        assert all("series" in one for one in pool.map(lambda i: result(broker, text(OLD + i)), range(12)))
+    assert select(broker, "SELECT * FROM m") == [[OLD + 12, "x", 12], [OLD + 13, "x", 13]]
+
+
+@pytest.mark.ci
+def test_a_row_without_readings_keeps_its_type_and_is_deleted_by_its_start(cluster):
+    broker = start(cluster)
+    write(broker, "\n".join(f"m v={i} {OLD + 3600 * i + 100}" for i in range(3)))
+    broker.stop()
+    with contextlib.closing(sqlite3.connect(f"{broker.data}/statistics.db")) as db, db:
+        db.execute("DELETE FROM statistics_blocks")
+    broker.start()
+    assert "field type conflict" in write(broker, f"m,k=a v=true {OLD}", status=400)
+    assert "messages" in result(broker, f"DELETE FROM m WHERE time > {OLD + 50}s AND time <= {OLD + 3800}s")
+    assert values(broker, "m") == [0, 2]
+
+
+@pytest.mark.ci
+def test_only_the_points_of_its_own_week_fix_a_type(cluster):
+    broker = start(cluster)
+    write(broker, f"m,k=a v=1i {OLD}\nm,k=a v=2i {OLD + 400 * WEEK}")
+    for week, value in (1, "0.5"), (2, '"off"'):
+        write(broker, f"m,k=a v={value} {OLD + week * WEEK}")
+        broker.restart()
+        assert "field type conflict" in write(broker, f"m,k=b v=3i {OLD + week * WEEK}", status=400)
+        assert "exists as type integer" in write(broker, f"m,k=a v={value} {OLD + 1}", status=400)
+        write(broker, f"m,k=b v={value} {OLD + week * WEEK}")
+    for text, value in (f"DELETE FROM m WHERE time = {OLD}s", "true"), ("DROP MEASUREMENT m", "1.5"):
+        result(broker, text)
+        write(broker, f"m,k=a v={value} {OLD}")
+    wait_for(lambda: values(broker, "m") == [1.5], what="the new point")
+
+
+ODD_LINES = (
+    rf'a\ b,k=m/s\,x\=é f.g=0.1,i=9007199254740993i,b=true,s="\" \\ %41",e="" {OLD}000000007'
+    f"\nair,room=hall count=3i,big=1e100 {RECENT}000000000\nair count=-4i {RECENT}000000001"
+)
+
+
+def export(broker):
+    charts.settle(broker)
+    done = broker.cli("export", "--history", "--line-protocol", "--own-names")
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@pytest.mark.ci
+@pytest.mark.loopback_only
+def test_an_export_has_the_lines_of_a_hook(cluster):
+    endpoint = Endpoint(cluster)
+    section = hook("h", endpoint.url, "topic = $influx/#", "format = line-protocol")
+    broker = start_with_hooks(cluster, "readings = 10y\n", section)
+    write(broker, ODD_LINES, "db=home")
+    broker.publish("t/plug", '{"E":{"P":41.5},"on":"ON","mode":"eco"}')
+    broker.http("POST", "/topics/t/burst", "1\n2\n", {"Content-Type": "application/x-ndjson"})
+    wait_for(lambda: reports(broker)["h"]["sent"] == 6, what="six lines")
+    exported = [line for line in export(broker).splitlines() if not line.startswith("#")]
+    assert sorted(exported) == sorted("".join(endpoint.accepted()).splitlines())
+
+
+@pytest.mark.long
+@pytest.mark.loopback_only
+def test_points_go_back_to_influxdb(cluster, tmp_path):
+    everything = query('SELECT * FROM "a b", air; SELECT * FROM long.air; SHOW FIELD KEYS FROM "a b", air', epoch="ns")
+    create = query("CREATE DATABASE home; CREATE RETENTION POLICY long ON home DURATION INF REPLICATION 1", "POST")
+    with influxd(cluster.folder + "/influxdb") as reference:
+        url = f"http://127.0.0.1:{reference.conn.port}"
+        reference(*create)
+        reference(*query("CREATE DATABASE short WITH DURATION 7d", "POST"))
+        reference(*points(ODD_LINES.encode(), precision="n"))
+        reference(*points(f"air count=0.5 {OLD}", rp="long"))
+        original = reference(*everything).json()
+        assert all("series" in one for one in original["results"])
+        section = hook("h", url + "/write?db=short", "format = line-protocol", topic="$influx/new/#")
+        broker = start_with_hooks(cluster, "readings = 10y\n", section)
+        script = [sys.executable, f"{ROOT}/examples/influx_export.py", url, "home"]
+        charts.import_text(broker, subprocess.check_output(script, text=True), "--database", "home")
+        reference(*query("DROP DATABASE home", "POST"))
+        reference(*create)
+        (tmp_path / "lines").write_text(export(broker))
+        shell = [need("influx"), "-host", "127.0.0.1", "-port", str(reference.conn.port)]
+        subprocess.run([*shell, "-import", "-path", tmp_path / "lines"], check=True, timeout=60)
+        assert reference(*everything).json() == original
+
+        write(broker, f"m v=1 {OLD}\nm v=2 {RECENT}", "db=new&precision=s")
+        wait_for(lambda: reports(broker)["h"]["sent"] == 2, what="both points")
+        assert reports(broker)["h"]["last_error"] == "partial write: points beyond retention policy dropped=1"
+        assert b",2]]" in reference(*query("SELECT v FROM short..m")).body
