@@ -256,7 +256,9 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
     for (uint32_t i = 0; is_on && details_of(r).sentence && i < alarm->quoted_count; i++)
         buf_sayf(&a->headers, ALARM_QUOTES_HEADER "%.*s\n",
                  STR_ARG(buf_str(&a->others.at[i].topic)));
-    if (is_named(alarm, topic) && a->silent_ms > 0)
+    bool is_about_outage =
+        a->silent_ms > 0 || find_missing(a, r) || (!is_on && published_reasons(r) & REASON_NO_DATA);
+    if (is_named(alarm, topic) && is_about_outage)
         render(&a->headers, STR(ALARM_OUTAGE_HEADER));
     if (a->is_disk_full)
         render(&a->headers, STR(QOS_0_HEADER));
