@@ -9,6 +9,7 @@ import {Chart, hashOfChart} from "./chart.js";
 import {Card, shortNameOf, splitValues} from "./device_card.js";
 import {deviceAt, devices, refresh} from "./directory.js";
 import {offerNaming} from "./name_form.js";
+import {offerReplacement} from "./replacement.js";
 import {loadSections, sections} from "./sections.js";
 import {Snapshot} from "./snapshot.js";
 import {statesAtZeroAndOne} from "./values.js";
@@ -164,6 +165,7 @@ function start() {
     .map(value => ({topic: value.topic, field: value.field}));
   offerNaming(part("naming"), sources.slice(0, 1));
   offerAlarm(part("alarm"), sources);
+  offerReplacement(part("replace"), device);
   const complain = (/** @type {Error} */ problem) => {
     if (!signal.aborted) setText(part("note"), `The device could not be read. ${problem.message}`);
   };
