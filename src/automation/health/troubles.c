@@ -163,8 +163,9 @@ check_members(struct troubles *t, const struct cluster_view *view)
                        name);
         else if (!m->self && !m->able)
             note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S, "The broker %s %s.", name,
-                       m->illness == ILLNESS_NO_STORE ? TROUBLE_CANNOT_STORE
-                                                      : "cannot serve: see 'hearsay status' there");
+                       m->illness == ILLNESS_NO_STORE
+                           ? "cannot store: its disk is full, fails or hangs"
+                           : "cannot serve: see 'hearsay status' there");
     }
 }
 
@@ -282,9 +283,8 @@ check_disk(struct troubles *t, const struct server *s, const struct cluster_view
         note_fault(t, subject, 0, "The disk of the broker %s %s.", t->self,
                    view->ready.disk_hangs ? "hangs" : "is full or fails");
     else if (s->counters.disk_bytes > 0 && free_bytes < wanted_bytes)
-        note_fault(t, subject, 0,
-                   "The disk of the broker %s " TROUBLE_SOON_FULL ": %llu MiB are free.", t->self,
-                   (unsigned long long)(free_bytes >> 20));
+        note_fault(t, subject, 0, "The disk of the broker %s will soon be full: %llu MiB are free.",
+                   t->self, (unsigned long long)(free_bytes >> 20));
 }
 
 /* packaging/hearsay-backup.service creates and removes this file.  It is in the working directory,

@@ -14,10 +14,6 @@
 
 #include "base/buf.h"
 
-/* Hooks recognise the troubles of a full disk by these words (hooks/hook_merge.h). */
-#define TROUBLE_CANNOT_STORE "cannot store: its disk is full, fails or hangs"
-#define TROUBLE_SOON_FULL "will soon be full"
-
 struct server;
 
 /* Looks for faults, and calls the heartbeat if it is due.  Call it each second. */

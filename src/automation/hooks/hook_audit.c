@@ -19,7 +19,9 @@
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch.h"
+#include "automation/expressions/fields.h"
 #include "automation/hooks/hook_cache.h"
+#include "automation/hooks/hook_cover.h"
 #include "automation/hooks/hook_points.h"
 #include "automation/hooks/hook_post.h"
 #include "server/sections/sections.h"
@@ -75,6 +77,7 @@ struct hook_audit {
     struct list             notes, wrong; /* the oldest first */
     uint64_t                record_id;    /* 0 until the record has been read */
     struct hook_points      points;
+    struct hook_cover       cover;
     struct loop_timer       timer;
     struct scan            *scan;
     bool                    is_stalled;     /* as of the last turn */
@@ -105,6 +108,18 @@ struct hook_audit {
 
 #define NOTE_OF(node) LIST_OF(node, struct note, link)
 
+static enum hook_level
+read_level(const struct entry *state)
+{
+    struct field_text reason;
+    if (!alarm_state_is_on(state->body))
+        return LEVEL_OFF;
+    return fields_find(NULL, state->body, STR("reason"), &reason) &&
+                   str_eq(reason.text, STR("no-data"))
+               ? LEVEL_NO_DATA
+               : LEVEL_ON;
+}
+
 struct hook_state
 hook_state_of(const struct entry *e)
 {
@@ -112,7 +127,7 @@ hook_state_of(const struct entry *e)
     if (!str_starts(e->topic, STR(ALARM_TOPICS)) || !headers_have_retain(e->headers) ||
         !(is_on || str_starts(e->body, STR(ALARM_STATE_OFF))))
         return (struct hook_state){0};
-    return (struct hook_state){hash64(e->topic) | 1, e->lamport, .is_on = is_on};
+    return (struct hook_state){hash64(e->topic) | 1, e->lamport, .level = read_level(e)};
 }
 
 /* ---- the cluster ---- */
@@ -143,7 +158,8 @@ observe_members(struct hook_audit *a)
         a->changed_at = server_now(a->server);
         a->healed_at  = was_apart ? MONO_NEVER : a->healed_at;
     }
-    a->reach = reach;
+    a->reach                  = reach;
+    a->cover.is_member_absent = a->absence != ABSENCE_NONE;
 }
 
 static bool
@@ -253,6 +269,15 @@ owe_state(struct hook_audit *a, struct hook_state state, struct mark mark, struc
     n->debt = (struct debt){state.lamport, mark, save_at, server_now(a->server)};
 }
 
+bool
+hook_audit_hides(struct hook_audit *a, const struct entry *state)
+{
+    if (!server_broker(a->server))
+        return false;
+    observe_members(a);
+    return hook_cover_hides(&a->cover, state);
+}
+
 void
 hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job)
 {
@@ -263,7 +288,7 @@ hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job)
         return;
     const struct note *n = map_get(&a->by_topic, state.topic);
     bool               is_news =
-        n && (n->may_be_dropped || (n->state.lamport != 0 && n->state.is_on != state.is_on));
+        n && (n->may_be_dropped || (n->state.lamport != 0 && n->state.level != state.level));
     bool is_own = str_eq(server_origin_of(a->server, mark), server_origin(a->server));
     observe_members(a);
     set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
@@ -279,6 +304,7 @@ static void
 give_up_state(struct hook_audit *a, struct hook_state state)
 {
     struct note *n = map_get(&a->by_topic, state.topic);
+    hook_cover_forget(&a->cover, state.topic);
     if (n && n->state.lamport <= state.lamport && n->debt.lamport <= state.lamport)
         drop_note(a, n);
 }
@@ -291,8 +317,8 @@ hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job)
 }
 
 /* A line of the record has the topic's hash, a sign, and the Lamport time.  The sign is '+' for
- * "on", '-' for "off", '?' if the endpoint may have either, and '!' for a debt.  Notes cost no
- * write as long as the cluster is healthy and they are right. */
+ * "on", '~' for "on" without data, '-' for "off", '?' if the endpoint may have any of them, and '!'
+ * for a debt.  Notes cost no write as long as the cluster is healthy and they are right. */
 static void
 save_notes(struct hook_audit *a)
 {
@@ -312,7 +338,7 @@ save_notes(struct hook_audit *a)
         if (!n->present && !n->may_be_dropped && !dates_from_cut(a, n))
             continue;
         buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)n->state.topic,
-                 n->may_be_dropped || n->present ? '?' : "-+"[n->state.is_on],
+                 n->may_be_dropped || n->present ? '?' : "-+~"[n->state.level],
                  (unsigned long long)n -> state.lamport);
         count++;
     }
@@ -335,7 +361,9 @@ load_notes(struct hook_audit *a)
             owe_state(a, state, (struct mark){0}, server_now(a->server));
             continue;
         }
-        state.is_on    = line.p[DIGITS_HEX64] == '+';
+        state.level    = line.p[DIGITS_HEX64] == '+'   ? LEVEL_ON
+                         : line.p[DIGITS_HEX64] == '~' ? LEVEL_NO_DATA
+                                                       : LEVEL_OFF;
         a->apart_until = server_now(a->server);
         set_note(a, state, line.p[DIGITS_HEX64] == '?');
     }
@@ -356,9 +384,9 @@ end_correction(struct hook_audit *a, struct hook_state state, bool is_accepted)
     else
         give_up_state(a, state);
     if (is_accepted && state.lane != 0) {
-        bool is_unstored = state.lamport <= a->waiting_stamp;
         hook_merge_close_lane(a->owner.merger, state.lane, server_now(a->server));
-        hook_merge_on_accepted(a->owner.merger, state.topic, is_unstored ? state.lamport : 0);
+        if (state.lamport <= a->waiting_stamp)
+            hook_cover_on_unstored(&a->cover, state.topic, state.lamport);
     }
 }
 
@@ -417,7 +445,7 @@ screen_correction(struct hook_audit *a, struct note *n)
     struct entry e = *n->present->entry;
     if (server_is_deleted(a->server, &e) ||
         !hook_options_shape(*a->owner.options, &e, a->owner.failures) ||
-        (find_lane(a, n) != 0 && hook_merge_cover(a->owner.merger, n->present->entry))) {
+        (find_lane(a, n) != 0 && hook_cover_hides(&a->cover, n->present->entry))) {
         drop_note(a, n);
         return false;
     }
@@ -596,8 +624,7 @@ needs_correction(const struct hook_audit *a, const struct note *n, const struct 
         return n->debt.lamport == present->lamport &&
                server_has_removed(a->server, present->mark) &&
                posts_topic(*a->owner.options, present->topic);
-    if (!n->may_be_dropped &&
-        (n->state.lamport == 0 || alarm_state_is_on(present->body) == n->state.is_on))
+    if (!n->may_be_dropped && (n->state.lamport == 0 || read_level(present) == n->state.level))
         return false;
     if (present->lamport < n->state.lamport) /* the posted state has been deleted */
         return false;
@@ -613,6 +640,8 @@ static bool
 compare_with_note(struct hook_audit *a, struct page *page)
 {
     owe_if_open(a, page->entry);
+    if (hook_cover_review(&a->cover, page->entry, is_finished(a, page->entry->mark)))
+        set_note(a, hook_state_of(page->entry), true);
     struct note *n = map_get(&a->by_topic, hook_state_of(page->entry).topic);
     if (n && n->debt.lamport < page->entry->lamport)
         n->debt = (struct debt){0};
@@ -672,8 +701,7 @@ take_waiting_states(struct hook_audit *a)
         struct note *n = obtain_note(a, topic);
         n->debt        = (struct debt){0};
         plan_correction(a, n, copy_to_page(e));
-        /* The broker's own sentence describes a full disk best, so that state becomes the speaker.
-         */
+        /* The broker's own sentence describes a full disk best, so it gets the first word. */
         if (find_lane(a, n) != 0 &&
             filter_match(STR(ALARM_TOPICS "+/$SYS/brokers/+/disk"), e->topic))
             screen_correction(a, n);
@@ -695,6 +723,7 @@ static void
 end_round(struct hook_audit *a)
 {
     a->has_outdated_corrections &= mono_reached(a->changed_at, a->scan->began);
+    hook_cover_end_scan(&a->cover);
     LIST_EACH(node, &a->notes)
     {
         struct debt *debt = &NOTE_OF(node)->debt;
@@ -736,7 +765,7 @@ awaits_peer(const struct hook_audit *a)
         if (!is_beyond_doubt(a, NOTE_OF(node), server_now(a->server)))
             return false;
     }
-    return a->absence != ABSENCE_NONE && !a->is_stalled;
+    return a->absence != ABSENCE_NONE && !a->is_stalled && list_is_empty(&a->cover.rows);
 }
 
 static void
@@ -766,7 +795,8 @@ begin_round(void *ctx)
         server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
     settle_debts(a);
     save_notes(a);
-    if (list_is_empty(&a->notes) && !a->is_stalled && a->diskless_since.ms == MONO_NEVER.ms)
+    if (list_is_empty(&a->notes) && list_is_empty(&a->cover.rows) && !a->is_stalled &&
+        a->diskless_since.ms == MONO_NEVER.ms)
         return;
     server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
     if (mono_since(now, a->diskless_since) >= DISKLESS_MS)
@@ -827,6 +857,7 @@ hook_audit_new(struct hook_audit_owner owner)
     a->timer             = (struct loop_timer){.fire = begin_round, .ctx = a};
     list_init(&a->notes);
     list_init(&a->wrong);
+    hook_cover_init(&a->cover);
     hook_points_init(&a->points);
     return a;
 }
@@ -847,6 +878,7 @@ hook_audit_free(struct hook_audit *a)
     vector_fini(&a->announced);
     vector_fini(&a->healed);
     map_fini(&a->by_topic);
+    hook_cover_fini(&a->cover);
     hook_points_fini(&a->points);
     mem_free(a->merged);
     mem_free(a);

@@ -50,6 +50,8 @@ struct hook_audit_owner {
 struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
 void               hook_audit_free(struct hook_audit *a);
 
+/* Returns true if a hook with `merge` leaves out this state, which is due (hook_cover.h). */
+bool hook_audit_hides(struct hook_audit *a, const struct entry *state);
 /* The endpoint has accepted this message. */
 void hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job);
 /* The request for this message got no answer, so the endpoint may have applied it. */

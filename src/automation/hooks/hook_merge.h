@@ -3,16 +3,14 @@
  * By default, ntfy takes 60 notifications at once and then one every 5 s.  So after 100 devices
  * have fallen silent, the alarm of a freezer would be more than three minutes late.
  *
- * The states of one alarm form a *lane*, and the states with ALARM_OUTAGE_HEADER form one more.  An
- * accepted request closes its lane for a minute.  The states that have arrived by then are posted
- * as one summary (hook_summary.h).  A waiting state keeps its lease, so the group hands it out
- * again after a crash or a takeover.
+ * The states of one alarm form a *lane*.  An accepted request closes its lane for a minute.  The
+ * states that have arrived by then are posted as one summary (hook_summary.h).  A waiting state
+ * keeps its lease, so the group hands it out again after a crash or a takeover.
  *
- * A full disk raises many states: the broker's own alarm, and one for each alarm that goes blind.
- * The first of them is the disk's *speaker*.  The others are *covered*: the hook posts neither them
- * nor their all-clears.
- *
- * The merger lives only in memory.  Whatever it forgets causes a further request, and no loss. */
+ * The web UI creates an alarm for each sensor, and one power cut hits them all.  So two lanes are
+ * shared: one for the states with ALARM_OUTAGE_HEADER, and one for those of blind alarms.  Sensors
+ * that report every 5 minutes are missed one by one over 5 minutes.  A shared lane therefore closes
+ * for as long as it has been busy, and posts after 0, 1, 2, 4, 8, 12 ... minutes. */
 #ifndef AUTOMATION_HOOKS_HOOK_MERGE_H
 #define AUTOMATION_HOOKS_HOOK_MERGE_H
 
@@ -22,7 +20,7 @@
 
 struct hook_merger {
     struct map  by_key;
-    struct list memos; /* the least recently written one first */
+    struct list lanes; /* in the order of their last requests */
 };
 
 void hook_merge_init(struct hook_merger *m);
@@ -34,14 +32,5 @@ uint64_t hook_merge_lane_of(const struct entry *state);
 struct mono hook_merge_due_time(const struct hook_merger *m, uint64_t lane);
 /* Call it when the endpoint has accepted a request of the lane. */
 void hook_merge_close_lane(struct hook_merger *m, uint64_t lane, struct mono now);
-
-/* Takes note of a state that the hook is about to post, and returns true if it is covered. */
-bool hook_merge_cover(struct hook_merger *m, const struct entry *state);
-
-/* Call it for each accepted state.  `topic` is that of struct hook_state, and `unstored_lamport` is
- * 0 unless the state was posted from memory because the disk was full. */
-void hook_merge_on_accepted(struct hook_merger *m, uint64_t topic, uint64_t unstored_lamport);
-/* Returns true for the stored copy of a state that was posted from memory. */
-bool hook_merge_is_repeat(const struct hook_merger *m, uint64_t topic, uint64_t lamport);
 
 #endif

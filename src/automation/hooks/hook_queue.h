@@ -60,12 +60,14 @@ enum hook_result {
 
 enum hook_verdict { VERDICT_DONE, VERDICT_FAILED_ATTEMPT, VERDICT_KEEP };
 
+enum hook_level { LEVEL_OFF, LEVEL_ON, LEVEL_NO_DATA };
+
 /* A message as the state of an alarm. */
 struct hook_state {
-    uint64_t topic; /* a hash; 0: the message is no such state */
-    uint64_t lamport;
-    uint64_t lane; /* 0 unless the hook merges the state */
-    bool     is_on;
+    uint64_t        topic; /* a hash; 0: the message is no such state */
+    uint64_t        lamport;
+    uint64_t        lane; /* 0 unless the hook merges the state */
+    enum hook_level level;
 };
 
 struct hook_job {

@@ -211,8 +211,6 @@ accept_jobs(struct hook_sender *h, const struct request *r)
     h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
         hook_audit_on_accepted(h->audit, r->job[i]);
-        if (r->job[i]->lane != 0)
-            hook_merge_on_accepted(&h->queue.merger, r->job[i]->state.topic, 0);
         finish_job(h, r->job[i]);
     }
     if (r->count > 1)
@@ -410,13 +408,10 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
             settle_job(h, job, (struct group_ending){.end = GROUP_DONE});
         } else if (job->is_unwanted) {
             finish_job(h, job);
-        } else if (job->lane != 0 &&
-                   hook_merge_is_repeat(&h->queue.merger, job->state.topic, e->lamport)) {
-            finish_job(h, job);
         } else if (must_join_lane(h, r, job) ||
                    hook_queue_hold(&h->queue, job, r->job, kept, server_now(h->server))) {
             hook_queue_release(&h->queue, job);
-        } else if (job->lane != 0 && hook_merge_cover(&h->queue.merger, e)) {
+        } else if (job->lane != 0 && hook_audit_hides(h->audit, e)) {
             hook_audit_on_accepted(h->audit, job);
             finish_job(h, job);
         } else {

@@ -49,6 +49,7 @@ write_lines(const struct line *lines, uint32_t count, bool is_on, const char *na
         }
         if (!is_cut) {
             struct str name = find_text(l->newest, name_key);
+            name            = name.n > 0 ? name : find_text(l->newest, "alarm");
             is_cut          = out->n + names.n + name.n > MESSAGE_BYTES_MAX;
             render(&names, name_count > 0 ? STR(", ") : STR(" "));
             render(&names, is_cut ? STR("\u2026") : name);

@@ -18,12 +18,13 @@ static const char *heard = ""; /* a word for each notification, such as "on*3" f
 static const char *last_message = "";
 static const char *poison       = "none"; /* a body with these words gets `poison_status` */
 static int         status       = 200, poison_status;
-static uint32_t    last_broker;
+static uint32_t    last_broker, shut_out = ALL_BROKERS; /* the requests of the latter get 429 */
 
 static struct web_answer
 serve(const struct web_request *r)
 {
     int answer = str_holds(r->body, str_of(poison)) ? poison_status : status;
+    answer     = r->broker == shut_out ? 429 : answer;
     if (answer == 200) {
         struct str message = r->body, word = str_cut(message, 0, str_index(message, ' '));
         heard        = text_of("%s%s%.*s", heard, *heard != '\0' ? " " : "", STR_ARG(word));
@@ -93,13 +94,20 @@ SCENARIO(a_summary_has_the_present_state_and_tells_what_has_come_and_gone)
     expect_text(last_message, "Warm. Freezer is back to normal.");
 }
 
-SCENARIO(the_silences_of_named_sensors_are_merged_across_alarms)
+/* Returns an alarm for each plug, as the web UI creates them. */
+static const char *
+name_plugs(int count, const char *condition)
 {
     const char *alarms = "";
-    for (int i = 1; i <= 8; i++)
-        alarms = text_of("%s[alarm \"a%d\"]\ntopic = plug/%d\nsilent = 100s\ntitle = Plug\n",
-                         alarms, i, i);
-    start_with(1, "no", alarms);
+    for (int i = 1; i <= count; i++)
+        alarms = text_of("%s[alarm \"a%d\"]\ntopic = plug/%d\n%s\ntitle = Plug\n", alarms, i, i,
+                         condition);
+    return alarms;
+}
+
+SCENARIO(the_silences_of_named_sensors_are_merged_across_alarms)
+{
+    start_with(1, "no", name_plugs(8, "silent = 100s"));
     set_plugs(A, 1, 8, 0);
     expect_after(100000 + TURN_MS, "on on*7");
     expect_that(strstr(last_message, "Also on (2): Plug, Plug"));
@@ -107,11 +115,42 @@ SCENARIO(the_silences_of_named_sensors_are_merged_across_alarms)
     expect_after(TURN_MS, "on on*7 off*8");
 }
 
+SCENARIO(sensors_that_are_missed_over_seven_minutes_take_five_notifications)
+{
+    start_with(1, "yes", name_plugs(9, "silent = 10s"));
+    for (uint32_t i = 1; i <= 9; i++) {
+        set_plugs(A, i, i, 0);
+        world_run_for(53000);
+    }
+    expect_after(TURN_MS, "on on on on*2 on*4");
+}
+
+SCENARIO(a_sensor_that_returns_with_a_bad_value_does_not_wait_for_the_outage)
+{
+    start_with(1, "no", name_plugs(3, "when = value() < 0\nno-data = 30s\nmessage = Bad."));
+    for (uint32_t i = 1; i <= 3; i++)
+        set_plugs(A, i, i, 0);
+    expect_after(35000, "on");
+    set_plugs(A, 3, 3, 0);
+    set_plugs(A, 3, 3, -1);
+    expect_after(1000, "on on*3");
+    expect_text(last_message, "Bad.");
+}
+
+SCENARIO(alarms_that_go_blind_together_are_merged)
+{
+    start_with(2, "no", name_plugs(8, "silent = 30s"));
+    set_plugs(B, 1, 8, 0);
+    machine_cut_power(B);
+    expect_after(UINT64_C(7) * TURN_MS, "on on*7");
+    expect_that(strstr(last_message, "is blind"));
+}
+
 /* ---- faults while states wait ---- */
 
 SCENARIO(waiting_states_survive_a_power_cut)
 {
-    start_with(1, "no", "");
+    start_with(1, "no", "attempts = 1");
     set_plugs(A, 1, 10, 1);
     expect_after(15000, "on");
     machine_cut_power(A);
@@ -131,11 +170,49 @@ SCENARIO(waiting_states_survive_a_stop)
 
 SCENARIO(another_broker_posts_the_states_that_have_waited_at_a_dead_one)
 {
-    start_with(2, "no", "");
+    start_with(2, "no", "attempts = 1");
     set_plugs(A, 1, 10, 1);
     expect_after(15000, "on");
     machine_kill(last_broker);
     expect_after(30000, "on on*9");
+}
+
+/* The older readings reach the phone last, because their side had no route to it. */
+static uint32_t
+post_outdated_summary_behind_a_cut(void)
+{
+    start_with(2, "no", "");
+    set_plugs(A, 1, 10, 1);
+    expect_after(TURN_MS, "on on*9");
+    const uint32_t runner = last_broker;
+    net_isolate(1 << runner);
+    shut_out = runner;
+    world_run_for(15000);
+    set_plugs(runner, 1, 10, 0);
+    set_plugs(1 - runner, 11, 100, 0); /* for a higher Lamport time */
+    set_plugs(1 - runner, 1, 10, 0);
+    set_plugs(1 - runner, 1, 10, 1);
+    expect_after(TURN_MS, "on on*9 off on*19");
+    shut_out = ALL_BROKERS;
+    expect_after(TURN_MS, "on on*9 off on*19 off*10");
+    heard = "";
+    return runner;
+}
+
+SCENARIO(the_present_states_follow_a_network_cut_together)
+{
+    post_outdated_summary_behind_a_cut();
+    net_heal_all();
+    expect_after(UINT64_C(3) * TURN_MS, "on*10");
+}
+
+SCENARIO(the_present_states_follow_a_crash_behind_a_cut)
+{
+    const uint32_t runner = post_outdated_summary_behind_a_cut();
+    machine_kill(runner);
+    net_heal_all();
+    start_broker(runner);
+    expect_after(UINT64_C(3) * TURN_MS, "on*10");
 }
 
 SCENARIO(a_stalled_broker_posts_no_outdated_summary)
@@ -219,6 +296,18 @@ SCENARIO(the_full_disk_of_either_peer_takes_one_notification)
     start_with(2, "yes", "");
     fill_disk_twice(1 - coordinator_at(A), "disk");
     fill_disk_twice(coordinator_at(A), "disk");
+}
+
+SCENARIO(a_crash_on_a_full_disk_repeats_one_notification)
+{
+    start_with(1, "yes", "");
+    disk_set_full(A, true);
+    expect_after(TURN_MS, "on");
+    machine_kill(A);
+    start_broker(A);
+    expect_after(TURN_MS, "on on");
+    disk_set_full(A, false);
+    expect_after(UINT64_C(2) * TURN_MS, "on on off");
 }
 
 SCENARIO(states_are_merged_on_a_full_disk_and_not_repeated_afterwards)

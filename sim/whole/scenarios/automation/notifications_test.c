@@ -87,6 +87,22 @@ SCENARIO(the_present_state_follows_a_late_attempt)
     expect_heard("on on off on");
 }
 
+SCENARIO(the_present_reason_follows_a_late_attempt)
+{
+    open_cluster(1, false);
+    web_set_handler(serve);
+    machine_set_sections(A, "[alarm \"leak\"]\ntopic = water\nwhen = value() > 0\nno-data = 50s\n"
+                            "[hook \"phone\"]\ntopic = $alarms/#\nurl = http://web/\nretry = 20s\n"
+                            "body = iif(text('reason') = 'no-data', 'offline', text('state'))\n");
+    start_cluster(1);
+    failure_status = 400;
+    off_failures   = 1;
+    expect_within(MINUTE_MS, off_failures == 0);
+    measure(A, "1");
+    world_run_for(45000);
+    expect_text(heard, "on offline on");
+}
+
 SCENARIO(a_state_that_always_fails_does_not_silence_its_alarm)
 {
     start_with_phone(1, "attempts = 1");
