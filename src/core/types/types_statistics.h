@@ -14,4 +14,14 @@ topic_rule_has_statistics(const struct topic_rule *rule)
            (rule->retention_ms == 0 && rule->expire_s == 0);
 }
 
+/* Returns for how long the broker keeps single readings with these two options, which may be 0. */
+static inline uint64_t
+statistics_readings_ms(uint64_t readings_ms, uint64_t retention_ms)
+{
+    const uint64_t day_ms = 86400000, usual_ms = 30 * day_ms, endless_ms = 36500 * day_ms;
+    if (readings_ms > 0)
+        return readings_ms;
+    return retention_ms == 0 ? endless_ms : retention_ms > usual_ms ? retention_ms : usual_ms;
+}
+
 #endif

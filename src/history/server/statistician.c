@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "core/log/journal.h"
 #include "core/past.h"
+#include "core/types/types_statistics.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "history/server/statistics.h"
@@ -20,9 +21,6 @@
 
 /* This marker tells a lost statistics.db from one that has never existed. */
 #define FILE_MARKER "had-statistics"
-
-#define READINGS_USUAL_MS (30 * DAY_MS)
-#define READINGS_MS_MAX (36500 * DAY_MS)
 
 enum {
     /* A job that counts may precede each list and each of the 8 reads.  The rest is for peers. */
@@ -50,10 +48,8 @@ struct statistics_limits
 statistician_limits(const struct server *s)
 {
     const struct config *c = s->config;
-    int64_t              usual_ms =
-        c->retention == 0 ? READINGS_MS_MAX : time_max((int64_t)c->retention, READINGS_USUAL_MS);
     return (struct statistics_limits){(int64_t)c->statistics, (int64_t)c->statistics_bytes,
-                                      c->readings > 0 ? (int64_t)c->readings : usual_ms,
+                                      (int64_t)statistics_readings_ms(c->readings, c->retention),
                                       s->statistician->rules->durations};
 }
 

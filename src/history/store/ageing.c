@@ -87,9 +87,9 @@ reopen_hours(struct statistics *st)
     state->closed_until_ms = tomorrow * DAY_MS;
     state->steps_from_ms =
         time_min(state->steps_from_ms, time_floor(state->aged_ms - STEPS_KEPT_MS, HOUR_MS));
-    OWNERS_EACH(o, st)
-    for (int table = 0; table < ROW_TABLES; table++)
-        o->from_ms[table] = time_min(o->from_ms[table], (tomorrow - 2) * DAY_MS);
+    OWNERS_EACH (o, st)
+        for (int table = 0; table < ROW_TABLES; table++)
+            o->from_ms[table] = time_min(o->from_ms[table], (tomorrow - 2) * DAY_MS);
 }
 
 /* ---- the limits ---- */
@@ -185,8 +185,7 @@ static void
 admit_older_rows(struct statistics *st, int64_t from_ms)
 {
     struct span times = {from_ms, st->state.kept_from_ms};
-    OWNERS_EACH(o, st)
-    {
+    OWNERS_EACH (o, st) {
         times.until       = time_max(times.until, o->from_ms[HOURS]);
         o->from_ms[HOURS] = -FAR_MS;
     }

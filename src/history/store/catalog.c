@@ -203,9 +203,9 @@ catalog_load(struct statistics *st)
         struct kept_topic *t = catalog_topic_by_id(st, sqlite3_column_int64(q, 0));
         if (!t)
             continue;
-        t->points_until = (uint64_t)sqlite3_column_int64(q, 2);
-        st->block_bytes += t->block_bytes =
-            time_max(0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / STATISTICS_SERIES_MAX));
+        t->points_until                   = (uint64_t)sqlite3_column_int64(q, 2);
+        st->block_bytes += t->block_bytes = time_max(
+            0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / 2 / STATISTICS_SERIES_MAX));
     }
     if (!st->is_damaged) /* copying the blocks makes the notes again */
         kinds_load(st);
@@ -471,11 +471,11 @@ is_blocked(const struct statistics *st, struct str topic)
 
 /* The house evicts only for a topic of its own, only beyond its half, and only if that helps. */
 static bool
-may_evict_for(const struct statistics *st, struct str topic)
+may_evict_for(struct statistics *st, struct str topic)
 {
     return !influx_topic_has_prefix(topic) && st->blocked_count < BLOCKED_PATTERNS_MAX &&
            st->owners.house.count[OWNED_SERIES] > STATISTICS_SERIES_MAX / 2 &&
-           st->fields.count < STATISTICS_SERIES_MAX / 10 * 9 + EVICTED_SERIES;
+           owners_have_room(st, topic, OWNED_SERIES, 1 - EVICTED_SERIES);
 }
 
 void
@@ -490,9 +490,8 @@ catalog_make_room(struct statistics *st, struct str topic)
         crowd = find_largest_crowd(st, true, true);
     if (crowd.count >= EVICTED_SERIES && may_evict_for(st, topic)) {
         tracef(TRACE_WARN,
-               "statistics: the limit of %d series is nearly reached, so the topics '%.*s', which "
-               "have %zu "
-               "short-lived ones, get no more. " LIMIT_REMEDY,
+               "statistics: the limit of %d series is reached, so the topics '%.*s', which have "
+               "%zu short-lived ones, get no more. " LIMIT_REMEDY,
                STATISTICS_SERIES_MAX, (int)crowd.pattern.bytes, (const char *)crowd.pattern.text,
                crowd.count);
         st->blocked[st->blocked_count++] = crowd.hash;
@@ -502,7 +501,7 @@ catalog_make_room(struct statistics *st, struct str topic)
     struct buf cause = {0};
     catalog_name_largest(st, &cause);
     tracef(st->sweep_at_ms == 0 ? TRACE_WARN : TRACE_DEBUG,
-           "statistics: the limit of %d series is nearly reached, so new ones are left out; "
+           "statistics: the limit of %d series is reached, so new ones are left out; "
            "%.*s. " LIMIT_REMEDY,
            STATISTICS_SERIES_MAX, STR_ARG(buf_str(&cause)));
     buf_fini(&cause);

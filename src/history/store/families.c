@@ -1,8 +1,8 @@
 /* families.c - keeps a tag that differs in each line from using up the limit of series.
  *
  * A *family* is the topics below $influx/ that differ only in the values of their tags.  It grows
- * only while it is smaller than the room that is left.  So a first runaway family gets half of the
- * limit, a second one a quarter, and a small family still finds room.  Unlike other series
+ * only while it is smaller than the room that is left.  So a first runaway family gets nearly half
+ * of the limit, a second one a quarter, and a small family still finds room.  Unlike other series
  * (catalog.c), these are never evicted, because their writer was told that they are kept.
  *
  * The sizes are a cache, which is built from the catalog when a new series asks for room. */
@@ -13,8 +13,8 @@
 #include "history/decode/influx_topic.h"
 
 enum {
-    ALL_FAMILIES_MAX = STATISTICS_SERIES_MAX / 20 * 19, /* the rest is for other topics */
-    SUSPECT_TOPICS   = 1000,
+    DATABASE_SERIES_MAX = STATISTICS_SERIES_MAX / 10 * 9, /* the rest is for other databases */
+    SUSPECT_TOPICS      = 1000,
 };
 
 struct family {
@@ -37,17 +37,27 @@ hash_family(struct str topic)
 }
 
 static struct family *
-grow_family(struct statistics *st, struct str topic, bool is_new_topic, uint32_t series_count)
+admit_family(struct statistics *st, uint64_t hash)
 {
-    uint64_t       hash = hash_family(topic);
-    struct family *f    = map_get(&st->families.by_hash, hash);
+    struct family *f = map_get(&st->families.by_hash, hash);
     if (!f) {
         f = mem_new(sizeof *f);
         map_add(&st->families.by_hash, hash, f);
     }
+    return f;
+}
+
+/* The table also has an entry for each whole database. */
+static struct family *
+grow_family(struct statistics *st, struct str topic, bool is_new_topic, uint32_t series_count)
+{
+    struct family *f = admit_family(st, hash_family(topic));
+    admit_family(st, ~hash64(owners_prefix(topic)))->series_count += series_count;
     f->topic_count += is_new_topic;
     f->series_count += series_count;
     st->families.series_count += series_count;
+    if (f->series_count > st->families.largest_count)
+        st->families.largest_count = f->series_count;
     return f;
 }
 
@@ -130,9 +140,22 @@ families_explain_limit(struct statistics *st, struct str topic, struct buf *out)
 bool
 families_have_room(struct statistics *st, struct str topic, uint32_t count)
 {
-    const struct family *f = find_family(st, topic);
+    const struct family *f        = find_family(st, topic);
+    const struct family *database = map_get(&st->families.by_hash, ~hash64(owners_prefix(topic)));
+    const uint32_t       needed   = (f ? f->series_count : 0) + 2 * count;
     return owners_have_room(st, topic, OWNED_SERIES, count) &&
-           st->families.series_count + (f ? f->series_count : 0) + 2 * count <= ALL_FAMILIES_MAX;
+           (database ? database->series_count : 0) + needed <= DATABASE_SERIES_MAX &&
+           st->families.series_count + needed <= STATISTICS_SERIES_MAX;
+}
+
+bool
+families_are_all_small(struct statistics *st)
+{
+    const uint32_t *house = st->owners.house.count;
+    (void)find_family(st, STR(""));
+    return time_max(house[OWNED_SERIES], house[OWNED_TOPICS]) + st->families.series_count +
+               st->families.largest_count <
+           DATABASE_SERIES_MAX - 2 * STATISTICS_FIELDS_MAX;
 }
 
 bool

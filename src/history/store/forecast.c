@@ -10,82 +10,107 @@
 
 enum {
     EMPTY_FILE_BYTES = 80 << 10,
+    PAGE_ROOM_BYTES  = 4096,
+    /* A block has a head and an entry for each field, however few its samples are. */
+    BLOCK_HEAD_BYTES = 45,
+    FIELD_HEAD_BYTES = 12,
     RATE_MS_MIN      = 60000, /* shorter times are a burst, and show no rate */
-    PROBED_SERIES    = 500,   /* of each owner */
+    PROBED_SERIES    = 300,   /* of each owner */
     CHANGE_PARTS     = 8,     /* a size has changed when it differs by one such part */
 };
-/* *Slack* is the ratio of the pages to their content.  A young file does not show it yet, so the
- * usual ratio counts as if the file had this much more content. */
-#define USUAL_SLACK 1.25
-#define USUAL_BYTES 1e6
+#define ROW_SLACK 1.12 /* SQLite leaves a ninth of each page of rows unused */
 
 /* ---- rates ---- */
 
 struct block_sum {
-    double      bytes, full_bytes; /* merging does not shrink the latter */
+    double      bytes;      /* without the heads, of which merging leaves only one */
+    double      full_bytes; /* of the blocks that are not merged any more */
     struct span times;
 };
 
 static struct block_sum
-sum_blocks(struct statistics *st, const struct kept_topic *t, int64_t day)
+sum_blocks(struct statistics *st, const struct kept_topic *t, int64_t day, int64_t head_bytes)
 {
     struct block_sum sum = {0};
-    for (sqlite3_stmt *q = BIND(st, BLOCKS_SUM, day, t->messages.id, ROW_BYTES, STAGE_FULL);
+    for (sqlite3_stmt *q = BIND(st, BLOCKS_SUM, day, t->messages.id, head_bytes, STAGE_FULL);
          keeper_next(st, q);)
-        sum = (struct block_sum){sqlite3_column_double(q, 0),
+        sum = (struct block_sum){fmax(0, sqlite3_column_double(q, 0)),
                                  sqlite3_column_double(q, 1),
                                  {sqlite3_column_int64(q, 2), sqlite3_column_int64(q, 3)}};
-    sum.times = span_common(sum.times, SPAN_ALL);
+    sum.times = span_common(sum.times, span_around(day * DAY_MS, DAY_MS));
     return sum;
 }
 
-/* Adds the daily rows of `weight` such series.  Until an hour has ended, a step stands for all. */
+static int64_t
+count_rows(struct span times, enum row_table table)
+{
+    return time_index(times.until - 1, row_ms(table)) - time_index(times.from, row_ms(table)) + 1;
+}
+
+/* Adds the daily rows of `weight` such series.  The probed steps lie in different hours and at
+ * different minutes.  Until an hour has ended, they also stand for the hours. */
 static void
 probe_rows(struct statistics *st, const struct kept_series *s, struct span times, double weight)
 {
-    double *bytes = s->topic->day_bytes;
-    int64_t hours = time_index(time_min(times.until, st->state.closed_until_ms) - 1, HOUR_MS) -
-                    time_index(times.from, HOUR_MS) + 1;
-    if (hours <= 0) {
-        const struct summary v = rows_get(st, STEPS, s, time_index(times.from, STEP_MS));
-        weight *= v.count > 0 ? HOURS_A_DAY : 0;
-        bytes[STEPS] +=
-            weight * rows_weigh(STEPS, v.max, v.sum, 0) * (v.count > 1 ? STEPS_AN_HOUR : 1);
-        bytes[HOURS] += weight * rows_weigh(HOURS, v.max, v.sum, 1);
-        return;
+    const struct span kept   = {time_max(times.from, topic_steps_from(st, s->topic)), times.until};
+    const struct span closed = {times.from, time_min(times.until, st->state.closed_until_ms)};
+    const int64_t     step_count = count_rows(kept, STEPS);
+    const int64_t     cycle =
+        step_count - (step_count > STEPS_AN_HOUR ? step_count % STEPS_AN_HOUR : 0);
+    const int64_t probe_count = time_min(cycle, HOURS_A_DAY);
+    double        step_bytes = 0, hour_bytes = 0;
+    for (int64_t i = 0; i < probe_count; i++) {
+        const int64_t step     = time_index(kept.from, STEP_MS) + i * (STEPS_AN_HOUR + 1) % cycle;
+        const struct summary v = rows_get(st, STEPS, s, step);
+        if (v.count > 0)
+            step_bytes += rows_weigh(STEPS, v.max, v.sum, 0) / (double)probe_count;
+        if (v.count > 0 && span_is_empty(closed))
+            hour_bytes = rows_weigh(HOURS, v.max, v.sum, 1);
     }
-    weight *= (double)HOURS_A_DAY / (double)hours;
     for (sqlite3_stmt *q = BIND(st, DAY_SIZES, time_index(times.from, DAY_MS), s->id);
-         keeper_next(st, q);) {
-        double step_count = fmax(0, fmin(sqlite3_column_double(q, 0), STEPS_AN_HOUR));
-        bytes[STEPS] += weight * rows_weigh_columns(STEPS, q) * step_count;
-        bytes[HOURS] += weight * rows_weigh_columns(HOURS, q);
-    }
+         !span_is_empty(closed) && keeper_next(st, q);)
+        hour_bytes += rows_weigh_columns(HOURS, q) / (double)count_rows(closed, HOURS);
+    s->topic->day_bytes[STEPS] += weight * ROW_SLACK * HOURS_A_DAY * STEPS_AN_HOUR * step_bytes;
+    s->topic->day_bytes[HOURS] += weight * ROW_SLACK * HOURS_A_DAY * hour_bytes;
 }
 
-/* The day before the last one is the better measure, because its blocks have been merged. */
+/* The day before the last one is the better measure, because it is complete. */
 static void
 measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
 {
+    int64_t head_bytes = BLOCK_HEAD_BYTES;
     t->day_block_bytes = t->day_bytes[STEPS] = t->day_bytes[HOURS] = 0;
     if (t->messages.last_day < day - 1)
         return;
-    const struct block_sum last = sum_blocks(st, t, day), before = sum_blocks(st, t, day - 1);
-    bool             is_young = t->messages.first_day >= day - 1 && last.bytes > 2 * before.bytes;
-    struct block_sum sum      = is_young || (before.bytes == 0 && last.bytes > 0) ? last : before;
+    for (const struct kept_series *s = t->messages.next; s; s = s->next)
+        head_bytes += FIELD_HEAD_BYTES + (int64_t)s->field.n;
+    const struct block_sum last   = sum_blocks(st, t, day, head_bytes),
+                           before = sum_blocks(st, t, day - 1, head_bytes);
+    const bool is_young =
+        last.times.until - last.times.from > before.times.until - before.times.from;
+    struct block_sum sum = is_young ? last : before;
     if (span_is_empty(sum.times))
         sum.times = span_around((day - 1) * DAY_MS, DAY_MS);
     const struct span whole    = span_around(sum.times.from, DAY_MS);
     bool              has_rate = sum.times.until - sum.times.from >= RATE_MS_MIN;
-    if (time_max(t->messages.first_day, t->first_block_day) * DAY_MS < whole.from)
+    if (!has_rate || time_max(t->messages.first_day, t->first_block_day) * DAY_MS < whole.from)
         sum.times.from = whole.from;
-    sum.times.until    = time_max(sum.times.until, time_min(whole.until, st->state.aged_ms));
-    double days        = has_rate ? (double)(sum.times.until - sum.times.from) / DAY_MS : 1;
-    t->day_block_bytes = fmax(sum.bytes / days, last.full_bytes);
+    sum.times.until =
+        time_max(sum.times.until, time_min(whole.until, has_rate ? st->state.aged_ms : FAR_MS));
+    double days        = (double)(sum.times.until - sum.times.from) / DAY_MS;
+    t->day_block_bytes = fmax(sum.bytes / days, last.full_bytes) + (double)head_bytes + ROW_BYTES;
     uint32_t stride    = 1 + t->owner->count[OWNED_SERIES] / PROBED_SERIES;
     SERIES_EACH (s, t)
         if (((uint64_t)s->id * UINT64_C(0x9e3779b97f4a7c15)) <= UINT64_MAX / stride)
             probe_rows(st, s, sum.times, stride);
+}
+
+/* Returns the room that a day's block takes.  Only a block that exceeds a page is split. */
+static double
+round_to_pages(double bytes)
+{
+    return bytes > PAGE_ROOM_BYTES ? bytes + PAGE_ROOM_BYTES / 4.0
+                                   : PAGE_ROOM_BYTES / floor(PAGE_ROOM_BYTES / bytes);
 }
 
 /* ---- the future ---- */
@@ -102,7 +127,8 @@ count_growing_days(const struct statistics *st, int64_t from_ms, int64_t keep_ms
 static double
 project_usage(struct statistics *st, double days)
 {
-    double total = room_sum_usage(st);
+    double total = (double)st->file_bytes;
+    room_sum_usage(st);
     TOPICS_EACH (t, st) {
         struct usage *u       = &t->owner->usage;
         int64_t       keep_ms = lower_limit(st->state.keep_ms, t->rule.keep_ms);
@@ -114,13 +140,14 @@ project_usage(struct statistics *st, double days)
         growth += t->day_bytes[STEPS] *
                   count_growing_days(st, time_max(from_ms, topic_steps_from(st, t)),
                                      time_min(keep_ms + DAY_MS, STEPS_KEPT_MS), days);
-        growth += fmax(0, fmin(t->day_block_bytes * days,
-                               t->day_block_bytes * (double)(readings_ms + DAY_MS) / DAY_MS -
-                                   (double)t->block_bytes));
+        if (t->day_block_bytes > 0)
+            growth += round_to_pages(t->day_block_bytes) *
+                      fmax(0, fmin(days, (double)readings_ms / DAY_MS + 1 -
+                                             (double)t->block_bytes / t->day_block_bytes));
         u->bytes += growth;
         total += growth;
-        u->readings_ms = time_max(u->readings_ms, readings_ms);
-        u->day_block_bytes += t->day_block_bytes;
+        u->readings_ms     = time_max(u->readings_ms, readings_ms);
+        u->day_block_bytes = fmax(u->day_block_bytes, t->day_block_bytes);
         u->day_hour_bytes += t->day_bytes[HOURS];
     }
     return total;
@@ -132,8 +159,7 @@ find_full_owners(struct statistics *st, double room)
 {
     (void)project_usage(st, 0);
     room_divide(st, room);
-    OWNERS_EACH(o, st)
-    {
+    OWNERS_EACH (o, st) {
         const struct usage *u      = &o->usage;
         bool                is_cut = o->from_ms[HOURS] > st->state.kept_from_ms;
         o->has_no_room             = u->largest &&
@@ -143,7 +169,8 @@ find_full_owners(struct statistics *st, double room)
     }
 }
 
-/* The owner with the fewest days of readings decides the forecast. */
+/* The owner with the fewest days of readings decides the forecast.  Its topics are cut to the
+ * same size, so the fastest one has the fewest days. */
 static void
 judge_owner(struct statistics *st, const struct owner *o, double growing_days)
 {
@@ -151,7 +178,7 @@ judge_owner(struct statistics *st, const struct owner *o, double growing_days)
     struct forecast    *f    = &st->forecast;
     double              days = fmax(0, (double)st->state.aged_ms / DAY_MS - (double)u->first_day);
     if (u->day_block_bytes > 0)
-        days = fmin(days, (double)u->block_bytes / u->day_block_bytes);
+        days = fmin(days, (double)u->largest->block_bytes / u->day_block_bytes);
     double wanted_days = (double)u->readings_ms / DAY_MS;
     days               = o->has_no_room ? 0 : fmin(round(days + growing_days), floor(wanted_days));
     if (f->room == ROOM_NONE || (!o->has_no_room && days >= (double)f->days))
@@ -168,28 +195,30 @@ judge_owner(struct statistics *st, const struct owner *o, double growing_days)
 static void
 predict(struct statistics *st)
 {
-    struct forecast *f    = &st->forecast;
-    double           used = room_sum_usage(st);
-    double slack = ((double)(st->file_bytes - EMPTY_FILE_BYTES) + USUAL_SLACK * USUAL_BYTES) / (used + USUAL_BYTES);
-    int64_t free_bytes = f->limit > 0 ? f->limit - st->file_bytes : FAR_MS;
-    find_full_owners(st, fmax(0, used + (double)free_bytes / slack));
-    double  room       = fmax(0, used + (double)lower_limit(free_bytes, f->spare_bytes) / slack);
+    struct forecast *f     = &st->forecast;
+    const int64_t    limit = f->limit > 0 ? f->limit : FAR_MS;
+    const double     room =
+        (double)(st->file_bytes + lower_limit(limit - st->file_bytes, f->spare_bytes));
+    find_full_owners(st, (double)limit);
     int64_t longest_ms = st->first_topic ? 0 : time_min(st->state.readings_ms, st->state.keep_ms);
-    OWNERS_EACH(o, st)
-    longest_ms   = time_max(longest_ms, o->usage.readings_ms);
+    OWNERS_EACH (o, st)
+        longest_ms = time_max(longest_ms, o->usage.readings_ms);
     f->room      = forecast_has_no_room(st, NULL) ? ROOM_NONE : ROOM_ENOUGH;
     f->days      = f->room == ROOM_NONE ? 0 : (uint64_t)(longest_ms / DAY_MS);
     f->topics[0] = '\0';
     double low = 0, high = (double)longest_ms / DAY_MS;
     for (bool fills = project_usage(st, high) > room; fills && high - low > (1 + low) / 64;) {
-        double middle                                      = (low + high) / 2;
-        *(project_usage(st, middle) > room ? &high : &low) = middle;
+        double middle = (low + high) / 2;
+        if (project_usage(st, middle) > room)
+            high = middle;
+        else
+            low = middle;
     }
     (void)project_usage(st, high);
     room_divide(st, room);
-    OWNERS_EACH(o, st)
-    if (o->usage.largest && (o->has_no_room || o->usage.bytes > o->usage.allowed_bytes))
-        judge_owner(st, o, low);
+    OWNERS_EACH (o, st)
+        if (o->usage.largest && (o->has_no_room || o->usage.bytes > o->usage.allowed_bytes))
+            judge_owner(st, o, low);
 }
 
 static bool
@@ -202,7 +231,7 @@ void
 forecast_update(struct statistics *st)
 {
     struct forecast *f = &st->forecast;
-    int64_t hour = time_index(st->state.aged_ms, HOUR_MS);
+    int64_t hour = time_index(time_min(st->state.closed_until_ms, st->state.aged_ms), HOUR_MS);
     if (hour != f->hour || has_changed(f->block_bytes, st->block_bytes)) {
         int64_t day = 1 - FAR_MS / DAY_MS;
         TOPICS_EACH (t, st)

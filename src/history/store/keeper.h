@@ -126,7 +126,7 @@ struct kept_topic {
     int64_t         whole_hour_end_ms; /* of the last hour that admit.c has found not to be bare */
     bool            has_new_size, is_busy; /* the latter: it is in `busy_topics` */
 
-    double day_bytes[ROW_TABLES], day_block_bytes; /* its growth; see forecast.c */
+    double day_bytes[ROW_TABLES], day_block_bytes; /* its daily growth; see forecast.c */
 };
 
 /* A row of statistics_stale. */
@@ -203,7 +203,7 @@ struct derivation {
 
 struct families {
     struct map by_hash;
-    uint32_t   series_count;
+    uint32_t   series_count, largest_count; /* of all families, and of one */
     bool       is_built;
 };
 
@@ -442,6 +442,8 @@ void catalog_name_largest(struct statistics *st, struct buf *out);
 
 /* Returns true if a topic below $influx/ may get this many more series. */
 bool families_have_room(struct statistics *st, struct str topic, uint32_t count);
+/* Returns true if no topic below $influx/ is near a limit of series. */
+bool families_are_all_small(struct statistics *st);
 /* Call it before any topic is made, or gets a further field.  Returns false if there is no room. */
 bool families_take_room(struct statistics *st, struct str topic, bool is_new_topic);
 void families_explain_limit(struct statistics *st, struct str topic, struct buf *out);
@@ -690,8 +692,8 @@ bool ageing_work(struct statistics *st);
 
 /* Returns the size beyond which readings and steps go, or 0. */
 int64_t room_limit_bytes(const struct statistics *st);
-/* Sets the usage of each owner, and returns the sum of their bytes. */
-double room_sum_usage(struct statistics *st);
+/* Sets the usage of each owner.  Their bytes add up to the size of the file. */
+void room_sum_usage(struct statistics *st);
 /* Sets the `allowed_bytes` of each owner, if all together may have this many. */
 void room_divide(struct statistics *st, double bytes);
 bool room_has_old_steps(struct statistics *st, const struct owner *o);

@@ -58,17 +58,22 @@ owners_admit(struct statistics *st, struct str topic)
 /* On the side that has more than half, an owner grows into the last tenth only while it is smaller
  * than the room that is left.  A copy of another file gets whatever that file has admitted. */
 bool
-owners_have_room(struct statistics *st, struct str topic, enum owned kind, uint32_t count)
+owners_have_room(struct statistics *st, struct str topic, enum owned kind, int64_t count)
 {
-    const size_t used[] = {st->fields.count, st->topics.count, st->kinds.count};
-    const size_t limit  = kind == OWNED_NOTES ? NOTES_MAX : STATISTICS_SERIES_MAX;
-    const size_t total  = used[kind] + count;
-    if (total <= limit - limit / 10 || st->damaged || st->settings.is_refilling)
-        return total <= limit;
-    const struct owner *o = owners_find(st, topic), *house = &st->owners.house;
-    size_t              own  = (o ? o->count[kind] : 0) + count;
-    size_t              side = o == house ? own : total - house->count[kind];
-    return total + (side > limit / 2 ? own : 0) <= limit;
+    const size_t  used[] = {st->fields.count, st->topics.count, st->kinds.count};
+    const int64_t limit  = kind == OWNED_NOTES ? NOTES_MAX : STATISTICS_SERIES_MAX;
+    const int64_t tenth = limit / 10, total = (int64_t)used[kind] + count;
+    if (total <= limit - tenth)
+        return true;
+    const struct owner *o        = owners_find(st, topic);
+    const bool          is_house = o == &st->owners.house;
+    const int64_t       own      = (o ? o->count[kind] : 0) + count;
+    const int64_t       house    = is_house ? own : st->owners.house.count[kind];
+    const int64_t       left     = limit - total + time_min(house, tenth);
+    const bool          is_copy  = st->damaged || st->settings.is_refilling;
+    if (is_copy || (is_house ? house : total - house) <= limit / 2)
+        return left >= 0;
+    return left >= time_min(own, tenth);
 }
 
 void
@@ -112,8 +117,7 @@ void
 owners_save(struct statistics *st, struct buf *out)
 {
     varint_append(out, zigzag_encode(rows_are_counted(st) ? st->state.aged_ms : -FAR_MS));
-    OWNERS_EACH(o, st)
-    {
+    OWNERS_EACH (o, st) {
         varint_append(out, o->hash);
         for (int table = 0; table < ROW_TABLES; table++) {
             varint_append(out, zigzag_encode(o->row_bytes[table]));

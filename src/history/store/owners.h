@@ -6,7 +6,8 @@
  * share the other half, and either side may borrow what the other leaves unused.
  *
  * Borrowed bytes are taken back (room.c).  Borrowed series cannot be, so the last tenth of those is
- * reserved for the small owners. */
+ * reserved for the small owners.  The house has a further tenth that nobody can borrow, so a house
+ * alone still gets the whole limit. */
 #ifndef HISTORY_STORE_OWNERS_H
 #define HISTORY_STORE_OWNERS_H
 
@@ -23,7 +24,8 @@ enum owned { OWNED_SERIES, OWNED_TOPICS, OWNED_NOTES, OWNED_KINDS };
 struct usage {
     struct kept_topic *largest; /* by the size of its blocks; NULL if the owner has no topic */
     int64_t            block_bytes, first_day, readings_ms; /* the last is the longest duration */
-    double             bytes, allowed_bytes, day_hour_bytes, day_block_bytes;
+    double             bytes, allowed_bytes; /* of the file, with the unused parts of pages */
+    double             day_hour_bytes, day_block_bytes; /* the latter is the fastest topic's */
 };
 
 struct owner {
@@ -50,8 +52,8 @@ struct str owners_prefix(struct str topic);
 /* The first returns NULL for a new database, which the second adds. */
 struct owner *owners_find(struct statistics *st, struct str topic);
 struct owner *owners_admit(struct statistics *st, struct str topic);
-/* Returns true if the topic's owner may have `count` more. */
-bool owners_have_room(struct statistics *st, struct str topic, enum owned kind, uint32_t count);
+/* Returns true if the topic's owner may have `count` more, which may be negative. */
+bool owners_have_room(struct statistics *st, struct str topic, enum owned kind, int64_t count);
 void owners_clear(struct statistics *st);
 /* These two keep the owners in statistics_state.  The second also frees the empty ones. */
 void owners_load(struct statistics *st, struct str saved);

@@ -62,14 +62,13 @@ list_topic(struct statistics_query *q, const struct kept_topic *t)
 /* Each written point has a reading, so only a rule or a limit keeps its topic out.  Searching the
  * log for such topics would add milliseconds to each statement of InfluxQL. */
 static bool
-has_all_written_topics(const struct statistics *st)
+has_all_written_topics(struct statistics *st)
 {
     const struct reading_rules *rules = st->settings.rules;
     for (uint32_t i = 0; i < rules->count; i++)
         if (!rules->at[i].is_counted && str_starts(rules->at[i].filter, STR("$")))
             return false;
-    return !st->state.is_rereading && st->topics.count < STATISTICS_SERIES_MAX / 2 &&
-           st->fields.count < STATISTICS_SERIES_MAX / 2;
+    return !st->state.is_rereading && families_are_all_small(st);
 }
 
 /* If a rename joins a topic with statistics and one without, the log may have a later start for

@@ -3,8 +3,7 @@
  * Within such an owner (owners.h), the largest topic loses its oldest readings, so that a flood
  * cannot push out the years of the others.  But the owner's steps up to that day go first, except
  * for those of the last 24 hours: their hours remain, and 30 days of steps may be larger than the
- * whole file.  The oldest hours go only when nothing else is left, and only for statistics-bytes.
- */
+ * whole file.  The oldest hours go only when nothing else is left. */
 #include "history/store/keeper.h"
 
 #include "base/trace.h"
@@ -28,12 +27,12 @@ room_limit_bytes(const struct statistics *st)
 
 /* ---- shares ---- */
 
-double
+void
 room_sum_usage(struct statistics *st)
 {
     double total = 0;
-    OWNERS_EACH(o, st)
-    o->usage = (struct usage){.first_day = FAR_MS / DAY_MS};
+    OWNERS_EACH (o, st)
+        o->usage = (struct usage){.first_day = FAR_MS / DAY_MS};
     TOPICS_EACH (t, st) {
         struct usage *u = &t->owner->usage;
         u->largest      = !u->largest || t->block_bytes > u->largest->block_bytes ? t : u->largest;
@@ -41,13 +40,13 @@ room_sum_usage(struct statistics *st)
         u->block_bytes += t->block_bytes;
         u->bytes += 2.0 * (t->field_count + 1) * (double)(t->name.n + NAME_BYTES);
     }
-    OWNERS_EACH(o, st)
-    {
+    OWNERS_EACH (o, st) {
         int64_t row_bytes = time_max(0, o->row_bytes[STEPS] + o->row_bytes[HOURS]);
         o->usage.bytes += (double)(o->usage.block_bytes + row_bytes);
         total += o->usage.bytes;
     }
-    return total;
+    OWNERS_EACH (o, st)
+        o->usage.bytes *= (double)st->file_bytes / fmax(1, total);
 }
 
 /* Returns the size of all databases if none is larger than the level. */
@@ -68,9 +67,9 @@ room_divide(struct statistics *st, double bytes)
     double        room = bytes - fmin(house->bytes, bytes / 2);
     for (int64_t step = (int64_t)room; step > 0; step /= 2)
         level += sum_databases(st, level + (double)step) <= room ? (double)step : 0;
-    OWNERS_EACH(o, st)
-    o->usage.allowed_bytes = used > room ? level : o->usage.bytes + room - used;
-    house->allowed_bytes   = bytes - fmin(used, bytes / 2);
+    OWNERS_EACH (o, st)
+        o->usage.allowed_bytes = used > room ? level : o->usage.bytes + room - used;
+    house->allowed_bytes = bytes - fmin(used, bytes / 2);
 }
 
 /* Returns the largest owner that exceeds its share of the limit and can pay, or NULL. */
@@ -84,11 +83,12 @@ find_payer(struct statistics *st, int64_t limit,
     keeper_measure(st);
     if (st->file_bytes <= limit)
         return NULL;
-    room_divide(st, room_sum_usage(st) * (double)limit / (double)st->file_bytes);
-    OWNERS_EACH(o, st)
-    if (o->usage.largest && o->usage.bytes > o->usage.allowed_bytes &&
-        (!payer || o->usage.bytes > payer->usage.bytes) && can_pay(st, o))
-        payer = o;
+    room_sum_usage(st);
+    room_divide(st, (double)limit);
+    OWNERS_EACH (o, st)
+        if (o->usage.largest && o->usage.bytes > o->usage.allowed_bytes &&
+            (!payer || o->usage.bytes > payer->usage.bytes) && can_pay(st, o))
+            payer = o;
     return payer;
 }
 
@@ -183,10 +183,21 @@ has_only_hours(struct statistics *st, const struct owner *o)
            find_oldest_ms(st, o, HOURS) < time_floor(st->state.closed_until_ms, DAY_MS) - DAY_MS;
 }
 
+static bool
+is_database_with_only_hours(struct statistics *st, const struct owner *o)
+{
+    return o != &st->owners.house && has_only_hours(st, o);
+}
+
+/* Hours are the last trace of their readings, so they may take more than half of the file system.
+ * But those of 50,000 series grow by 100 MB a day, and must leave room for the house's log. */
 bool
 room_drop_hours(struct statistics *st)
 {
-    struct owner *o = find_payer(st, st->state.bytes_max, has_only_hours);
+    struct owner *o     = find_payer(st, st->state.bytes_max, has_only_hours);
+    const char   *limit = o ? "statistics-bytes" : "three quarters of its file system";
+    if (!o)
+        o = find_payer(st, (int64_t)(st->settings.disk_bytes / 4 * 3), is_database_with_only_hours);
     if (!o)
         return false;
     o->from_ms[HOURS] = find_oldest_ms(st, o, HOURS) + DAY_MS;
@@ -195,10 +206,10 @@ room_drop_hours(struct statistics *st)
         struct buf cause = {0};
         catalog_name_largest(st, &cause);
         tracef(TRACE_WARN,
-               "statistics: the file has reached statistics-bytes, so its oldest rows are removed "
-               "early from '%.*s#'; %.*s. Raise that option, or leave topics out with statistics = "
-               "no in a [topic] section",
-               STR_ARG(owners_prefix(o->usage.largest->name)), STR_ARG(buf_str(&cause)));
+               "statistics: the file has reached %s, so its oldest rows are removed early from "
+               "'%.*s#'; %.*s. Give the file more room, or leave topics out with statistics = no "
+               "in a [topic] section",
+               limit, STR_ARG(owners_prefix(o->usage.largest->name)), STR_ARG(buf_str(&cause)));
         buf_fini(&cause);
         st->size_warning_at_ms = st->now.boot_ms + DAY_MS;
     }

@@ -136,6 +136,28 @@ a_large_house_leaves_a_database_its_half(void **state)
     site_close(&f);
 }
 
+/* Broken if the hours of a database could fill the disk, or went as early as its readings. */
+static void
+the_hours_of_a_database_leave_a_quarter_of_the_disk(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    write_readings(&f, METER, 1, days_ago(300, 299), HOUR_MS);
+    write_readings(&f, SERVERS, 5, days_ago(100, 60), HOUR_MS);
+    site_restart(&f);
+    site_commit(&f);
+    f.settings.disk_bytes = statistics_status(f.st).file_bytes * 4 / 3;
+    site_wait(&f, 0);
+    assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 40 * 24);
+    f.settings.disk_bytes /= 2;
+    site_wait(&f, 0);
+    assert_in_range(statistics_status(f.st).file_bytes, f.settings.disk_bytes / 2,
+                    f.settings.disk_bytes / 4 * 3);
+    assert_int_equal(count_samples(&f, METER "0", SPAN_ALL), 24);
+    site_close(&f);
+}
+
 /* ---- series ---- */
 
 /* Returns the number of series that the prefix gets before the first refusal. */
@@ -153,7 +175,8 @@ take_series(struct site *f, const char *prefix, int count_max)
     return count_max;
 }
 
-/* Broken if one owner took the last series, or lost some of its own to another. */
+/* Broken if one owner took the last series, or lost some of its own to another, or if a house
+ * alone got less than the limit. */
 LONG_TEST(the_last_tenth_of_the_series_is_for_small_owners);
 static void
 the_last_tenth_of_the_series_is_for_small_owners(void **state)
@@ -161,20 +184,22 @@ the_last_tenth_of_the_series_is_for_small_owners(void **state)
     struct site f;
     (void)state;
     site_open(&f, 400);
-    assert_int_equal(take_series(&f, "$influx/a/autogen/m", 100000), 90000);
+    int count = take_series(&f, "$influx/a/autogen/m", 100000);
+    assert_in_range(count, 89900, 90000);
     site_restart(&f);
-    assert_int_equal(take_series(&f, "$influx/a/other/m", 1), 0);
-    assert_int_equal(take_series(&f, "$influx/b/autogen/m", 4000), 4000);
-    assert_int_equal(take_series(&f, METER, 10000), 6000);
-    assert_int_equal(statistics_status(f.st).series_count, STATISTICS_SERIES_MAX);
+    assert_false(families_are_all_small(f.st));
+    assert_int_equal(take_series(&f, "$influx/b/autogen/m", 10000), (100000 - count) / 2);
+    assert_int_equal(take_series(&f, "$influx/c/autogen/m", 2000), 2000);
+    assert_in_range(take_series(&f, METER, 20000), 13000, 13050);
+    assert_int_equal(statistics_status(f.st).series_count, 110000);
     site_close(&f);
 
     site_open(&f, 400);
-    assert_int_equal(take_series(&f, METER, 85000), 85000);
-    assert_int_equal(take_series(&f, "$influx/a/autogen/m", 10000), 10000);
+    assert_int_equal(take_series(&f, METER, 100000), 100000);
+    assert_int_equal(take_series(&f, "$influx/a/autogen/m", 5000), 5000);
     assert_int_equal(take_series(&f, "lamp/", 1), 0);
     assert_int_equal(take_series(&f, "$influx/b/autogen/m", 10000), 5000);
-    assert_int_equal(statistics_status(f.st).series_count, STATISTICS_SERIES_MAX);
+    assert_int_equal(statistics_status(f.st).series_count, 110000);
     site_close(&f);
 }
 
@@ -239,6 +264,8 @@ run_hours(struct site *f, struct load load, int64_t hours)
         if (ms % time_max(load.interval_ms, STEP_MS) == 0)
             write_readings(f, SERVERS, load.topic_count, span_around(ms, STEP_MS),
                            load.interval_ms);
+        if (ms % time_max(5 * load.interval_ms, STEP_MS) == 0)
+            write_readings(f, SERVERS "slow", 1, span_around(ms, STEP_MS), 5 * load.interval_ms);
     }
     write_readings(f, METER, 1, times, HOUR_MS);
     site_wait(f, 0);
@@ -283,7 +310,7 @@ static void
 the_forecast_counts_rows(void **state)
 {
     (void)state;
-    check_forecast((struct load){4, 60000, 3 << 20});
+    check_forecast((struct load){2, 60000, 2 << 20});
 }
 
 /* Broken if the forecast took the first hours for a day, or let steps grow beyond their 30 days. */
@@ -292,9 +319,9 @@ static void
 the_forecast_holds_for_fast_and_slow_topics(void **state)
 {
     (void)state;
-    check_forecast((struct load){3, 10000, 5 << 20});
-    check_forecast((struct load){4, STEP_MS, 6 << 20});
-    check_forecast((struct load){10, HOUR_MS, 3 << 20});
+    check_forecast((struct load){1, 10000, 2 << 20});
+    check_forecast((struct load){2, STEP_MS, 3 << 20});
+    check_forecast((struct load){6, HOUR_MS, 3 << 19});
 }
 
 /* Broken if the forecast ignored the durations with which the operator has answered it. */
@@ -318,6 +345,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_largest_database_pays_with_steps_then_readings_then_hours),
         cmocka_unit_test(a_large_house_leaves_a_database_its_half),
+        cmocka_unit_test(the_hours_of_a_database_leave_a_quarter_of_the_disk),
         cmocka_unit_test(the_last_tenth_of_the_series_is_for_small_owners),
         cmocka_unit_test(a_section_shortens_the_life_of_its_topics),
         cmocka_unit_test(the_forecast_counts_rows),

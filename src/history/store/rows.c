@@ -11,7 +11,7 @@
 #define COUNT_MAX (UINT64_C(1) << 40)
 
 enum { FIRST_VALUE_PARAMETER = 6, FIRST_FIGURE_PARAMETER = 10, RUNS_PARAMETER = 16 };
-enum { STEP_BASE_BYTES = 20, HOUR_EXTRA_BYTES = 20, COUNTED_AT_ONCE = 20000 };
+enum { STEP_BASE_BYTES = 20, HOUR_EXTRA_BYTES = 12, SHAPE_BYTES = 8, COUNTED_AT_ONCE = 20000 };
 /* The columns of FIGURES_GET. */
 enum { FIRST = 7, FIRST_AGE, AREA, COVERED_MS, HAS_ENDED, STALE_MS, RUNS };
 
@@ -62,7 +62,9 @@ int
 rows_weigh(enum row_table table, double max, double sum, int runs_bytes)
 {
     int bytes = STEP_BASE_BYTES + 3 * weigh_number(max) + weigh_number(sum);
-    return table == STEPS ? bytes : bytes + HOUR_EXTRA_BYTES + weigh_number(max) + runs_bytes;
+    /* An hour with a single reading stores neither a first value nor an area. */
+    int shape_bytes = max == sum ? 0 : SHAPE_BYTES + weigh_number(max);
+    return table == STEPS ? bytes : bytes + HOUR_EXTRA_BYTES + shape_bytes + runs_bytes;
 }
 
 int

@@ -297,7 +297,7 @@ fleeting_series_make_room(void **state)
     }
     count(&f, "house/new", "1", 0);
     assert_int_equal(read_count(&f, DAY_MS), 1);
-    assert_in_range(statistics_status(f.st).series_count, 89000, 90000);
+    assert_in_range(statistics_status(f.st).series_count, 99000, STATISTICS_SERIES_MAX);
     close_fixture(&f);
 }
 

@@ -155,7 +155,8 @@ advise_on_rule(const struct config *c, uint32_t index)
         return;
     }
     advise_on_duration(rule, "statistics", rule->statistics_s, c->statistics);
-    advise_on_duration(rule, "readings", rule->readings_s, c->readings);
+    advise_on_duration(rule, "readings", rule->readings_s,
+                       c->statistics > 0 ? statistics_readings_ms(c->readings, c->retention) : 0);
     if (c->statistics > 0)
         advise_on_statistics(rule);
     if (!rule->store && (rule->keep > 0 || rule->retention_ms > 0))

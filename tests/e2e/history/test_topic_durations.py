@@ -7,7 +7,7 @@ from support.charts import DAY, listed, status
 from support.cluster import Cluster, wait_for
 from support.line_protocol import write
 
-SECTION = 'readings = 10y\n[topic "$influx/servers/#"]\n'
+SECTION = 'statistics = 10y\n[topic "$influx/servers/#"]\n'
 
 
 def test_a_database_lives_as_long_as_its_section_says(cluster: Cluster) -> None:
@@ -25,7 +25,8 @@ def test_a_database_lives_as_long_as_its_section_says(cluster: Cluster) -> None:
         write(broker, old, f"db={database}&precision=s")
     assert "such as 7d" in reload("readings = yes\n")
     assert "can only shorten" in reload("statistics = 20y\n")
-    assert "--shrink-statistics" in reload("retention = 1d\nreadings = 7d\nstatistics = 90d\n")
+    warnings = reload("retention = 1d\nreadings = 7d\nstatistics = 90d\n")
+    assert "--shrink-statistics" in warnings and "cannot work" not in warnings
     assert "[topic]" in status(broker)["warning"] and len(listed(broker, "$influx/#")) == 2
 
     reload("statistics = 90d\n", "--shrink-statistics")
