@@ -222,6 +222,7 @@ async function open(section) {
   form.reset(section?.options ?? {});
   chosenWait = section?.options.when ? String(section.options["no-data"] ?? "") : undefined;
   readOptions();
+  if (rule && !section?.options.title) fillNotification(rule);
   details.open = section !== undefined && !rule;
   name.value = section?.name ?? "";
   name.readOnly = section !== undefined;
@@ -267,7 +268,8 @@ async function saveAll() {
   await loadSections();
   let remark = "";
   await saveSection(section, true).catch(problem => {
-    if (problem.code !== "older_broker" || edited?.options["no-data"]) throw problem;
+    const isTooNew = problem.code === "older_broker" || problem.message.includes("unknown option");
+    if (!isTooNew || edited?.options["no-data"]) throw problem;
     if (section.options["no-data"]) remark = "It will not fire without data: upgrade all brokers, and then change it. ";
     Object.assign(section.options, WITHOUT_NEW_OPTIONS);
     return saveSection(section, true);

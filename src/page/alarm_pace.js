@@ -38,7 +38,7 @@ const sorted = numbers => numbers.toSorted((a, b) => a - b);
  * @param {{time: string, count?: number}[]} reports messages, or the steps of a series
  * @returns {Pace | undefined}
  */
-export function paceOf(reports) {
+function paceOf(reports) {
   const times = sorted(reports.map(one => Date.parse(one.time)));
   const pauses = sorted(times.map((time, i) => time - times[i - 1]).filter(ms => ms >= BURST_MS));
   if (pauses.length < PAUSES_MIN) return undefined;
@@ -48,7 +48,7 @@ export function paceOf(reports) {
 }
 
 /** @param {Pace | undefined} pace */
-export function waitFor(pace) {
+function waitFor(pace) {
   const ms = Math.max(pace?.isRegular ? 2.9 * pace.usualMs : QUIET_MS_MAX, 1.5 * (pace?.longMs ?? 0));
   return NO_DATA_WAITS.find(wait => wait.ms >= ms)?.text ?? "365d";
 }
@@ -58,6 +58,12 @@ const readRecent = async topic =>
   isFilter(topic)
     ? []
     : (await readRange(topic, `early=1&limit=${MESSAGES_READ}`).catch(() => ({messages: []}))).messages;
+
+/** @param {import("./alarm_rule.js").Source} source */
+export function topicsOfDevice({topic, field}) {
+  const values = meaningOf(topic, field)?.device.values ?? [];
+  return [...new Set([topic, ...values.map(value => value.topic)])].slice(0, DEVICE_TOPICS_MAX);
+}
 
 /** @param {Pace} pace */
 const inWords = pace => `about every ${duration(Math.max(pace.usualMs / 1000, 1))}`;
@@ -79,8 +85,7 @@ export async function advise({topic, field}, week) {
   if (pace?.isRegular && !isState)
     return {wait: waitFor(pace), device: [], reason: `${sensor} reports ${inWords(pace)}.`};
 
-  const values = meaningOf(topic, field)?.device.values ?? [];
-  const device = [...new Set([topic, ...values.map(value => value.topic)])].slice(0, DEVICE_TOPICS_MAX);
+  const device = topicsOfDevice({topic, field});
   const messages = await Promise.all(device.map(readRecent));
   // Somebody who tries out a new door opens it at a steady pace, so a change of state is no heartbeat.
   const states = messages[0].map(one => numberAt(one.body, field));

@@ -45,7 +45,7 @@ export function waitInWords(wait) {
 }
 
 /** @param {string} text */
-const quoted = text => `'${text.replaceAll("'", "''")}'`;
+export const quoted = text => `'${text.replaceAll("'", "''")}'`;
 
 /**
  * Returns the expression for a value in its announced unit.

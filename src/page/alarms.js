@@ -64,8 +64,8 @@ let cards = new Map();
 let phoneRows = new Map();
 /** @type {AbortController | undefined} */
 let run;
-/** @type {import("./alarm_rule.js").Source[]} the values whose devices are offline or silent */
-let absentValues = [];
+/** @type {import("./alarm_rule.js").Source[]} the values whose devices are in trouble */
+let troubledValues = [];
 
 const minuteOf = (/** @type {number | string} */ time) => dateAndTime(time).slice(0, -3);
 
@@ -94,14 +94,15 @@ function editButtons(section, edit) {
 }
 
 /**
- * Returns a sentence for each device of an alarm that is offline or silent.
+ * Returns a sentence for each device of an alarm that is offline or silent, or else for each that has an alert.
  * @param {Section} section
+ * @param {"absence" | "alert"} kind
  */
-function describeAbsences({options}) {
+function describeDevices({options}, kind) {
   const field = ruleOf(options)?.field ?? "";
   const sourcesAt = (/** @type {string} */ topic) =>
     isFilter(topic)
-      ? absentValues.filter(one => fits(topic, one.topic) && (!field || one.field === field))
+      ? troubledValues.filter(one => fits(topic, one.topic) && (!field || one.field === field))
       : {topic, field};
   const others = [...`${options.when}`.matchAll(/_of\s*\(\s*'((?:[^']|'')+)'/gi)].map(match =>
     match[1].replaceAll("''", "'"),
@@ -110,10 +111,10 @@ function describeAbsences({options}) {
     .flat()
     .flatMap(sourcesAt)
     .flatMap(source => {
-      const {absence} = conditionOf(source);
-      return absence ? `${deviceAt(source.topic)?.name ?? source.topic} has been ${absence}.` : [];
+      const [words, name] = [conditionOf(source)[kind], deviceAt(source.topic)?.name ?? source.topic];
+      return words ? `${name} ${kind === "alert" ? "›" : "has been"} ${words}.` : [];
     });
-  return [...new Set(sentences)];
+  return [...new Set(sentences)].slice(0, STATES_SHOWN);
 }
 
 /**
@@ -123,11 +124,11 @@ function describeAbsences({options}) {
  * @returns {Verdict | undefined}
  */
 function judgeSupply(section, {no_value_since: since, topics_without_value: lacking, watched_topics: watched} = {}) {
-  const absences = section ? describeAbsences(section) : [];
+  const absences = section ? describeDevices(section, "absence") : [];
   const isOverdue = !section?.options["no-data"] && now() - Date.parse(since) > QUIET_MS_MAX;
   if (absences.length === 0 && !lacking && !isOverdue) return undefined;
   const sentences = [
-    ...absences.slice(0, STATES_SHOWN),
+    ...absences,
     since && `No value ${watched > 1 ? "from one of its topics " : ""}since ${minuteOf(since)}.`,
   ];
   const word = absences.some(one => one.includes(" has been offline")) ? "Offline" : "No data";
@@ -155,7 +156,15 @@ function judgeIdle(section, report) {
       tone: "warn",
       detail: "No message has contained the value that it watches. Check the field name.",
     };
-  return judgeSupply(section, report) ?? {word: report ? "OK" : "Off", tone: report ? "ok" : "", detail: ""};
+  const lack = judgeSupply(section, report);
+  // Without the section, the view cannot tell which devices the alarm watches.
+  if (!lack && !section && report?.last_value_time && troubledValues.some(one => conditionOf(one).absence))
+    return {
+      word: "Off",
+      tone: "",
+      detail: `Last value ${age(report.last_value_time)} ago. Some devices are offline or silent.`,
+    };
+  return lack ?? {word: report ? "OK" : "Off", tone: report ? "ok" : "", detail: ""};
 }
 
 /** @param {Section | undefined} section */
@@ -173,7 +182,7 @@ function describeRule(section) {
     when && (noData ? `Also fires after ${waitInWords(String(noData))} without data.` : "Does not fire if data stops."),
     section.source === "file" && "This alarm is set in the configuration file.",
   ];
-  return [make("p", "", words), make("p", "note", remark.filter(Boolean).join(" "))];
+  return [make("p", "", rule ? "Fires when " : "", words), make("p", "note", remark.filter(Boolean).join(" "))];
 }
 
 class Card {
@@ -285,6 +294,9 @@ class Card {
       ...states.slice(0, STATES_SHOWN).map(stateLine),
       ...mutes.slice(0, STATES_SHOWN).map(muteLine),
       ...(idle.detail ? [make("p", "warning", visible(idle.detail))] : []),
+      ...(section && states.length === 0 ? describeDevices(section, "alert") : []).map(one =>
+        make("p", "warning", visible(one)),
+      ),
       ...describeRule(section),
     ]);
     this.element.hidden = !exists && !this.episodes.some(one => one.until > now() - STRIP_DAYS * DAY_MS);
@@ -352,7 +364,7 @@ async function look(signal) {
       muted.filter(one => one.alarm === card.name),
     );
   const isBlocked = showObstacle(part("obstacle"));
-  absentValues = devices.flatMap(device => device.values).filter(value => conditionOf(value).absence);
+  troubledValues = devices.flatMap(device => device.values).filter(value => conditionOf(value).finding);
   cards = new Map(names.map(name => [name, cards.get(name) ?? new Card(name)]));
   cards.forEach(paint);
   arrange(

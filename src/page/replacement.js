@@ -7,6 +7,7 @@ import {devices, hashOfDevice, refresh} from "./directory.js";
 import {toast} from "./pin.js";
 import {quantityOf} from "./readings.js";
 import {planReplacement} from "./replacement_plan.js";
+import {showObstacle} from "./sections.js";
 import {statesAtZeroAndOne} from "./values.js";
 import {findAs, make, visible} from "./words.js";
 
@@ -54,7 +55,7 @@ const SIGNS = [
   value => `${value.topic.split("/").at(-1)}#${value.field}`,
   value => value.field,
   value => value.name.toLowerCase(),
-  value => quantityOf(value.topic, value.field).name.replace("other", ""),
+  value => quantityOf(value.topic, value.field)?.name.replace("other", "") ?? "",
   value => (value.device.values.length === 1 ? "the only value" : ""),
 ];
 
@@ -72,16 +73,14 @@ function guessPairs(next) {
 }
 
 function paintSteps() {
-  for (const id of ["moving", "staying"]) {
-    const rows = steps
-      .filter(step => !step.problem === (id === "moving"))
-      .map(({what, problem}) => make("li", "", visible(problem ? `${what}: ${problem}.` : what)));
-    part(id).hidden = rows.length === 0;
-    part(id)
-      .querySelector("ul")
-      ?.replaceChildren(...rows);
-  }
-  confirmation.disabled = !steps.some(step => step.run);
+  /** @param {import("./replacement_plan.js").Step} step */
+  const rowOf = ({what, problem}) =>
+    make("li", "", visible(what), make("small", "note", visible(problem ? `${problem}.` : "")));
+  part("moving").replaceChildren(...steps.filter(step => step.run).map(rowOf));
+  part("staying").replaceChildren(...steps.filter(step => !step.run).map(rowOf));
+  const isBlocked = steps.some(step => step.needsLogin) && showObstacle(part("obstacle"));
+  part("obstacle").hidden = !isBlocked;
+  confirmation.disabled = isBlocked || !steps.some(step => step.run);
 }
 
 async function showPlan() {
@@ -114,7 +113,7 @@ function pairRow(pair, values) {
     pair.to = values[menu.selectedIndex - 1];
     showPlan();
   });
-  return make("label", "", `${pair.from.name} continues as`, menu);
+  return make("label", "", make("span", "", pair.from.name), menu);
 }
 
 function showPairs() {
@@ -132,15 +131,12 @@ async function carryOut() {
     try {
       await run?.();
     } catch (failure) {
-      const {status, message} = /** @type {Error & {status?: number}} */ (failure);
       await showPlan();
-      part("problem").textContent = `${what} could not be moved. ${status === 401 ? "Sign in first." : message}`;
-      if (status === 401) events.dispatchEvent(new Event("sign-in"));
+      part("problem").textContent = `${what} could not be moved. ${/** @type {Error} */ (failure).message}`;
       if (!dialog.open) dialog.showModal();
       return;
     }
   }
-  await refresh();
   dialog.close();
   location.hash = hashOfDevice(next);
   toast(`Replaced “${old.name}”.`, ...planned.flatMap(step => (step.problem ? ` ${step.what} did not move.` : [])));

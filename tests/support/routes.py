@@ -54,7 +54,6 @@ ASKED = {
     "GET /sections/{kind}/{name}": ("/sections/alarm/none", "", None, 404),
     "PUT /sections/{kind}/{name}": ("/sections/alarm/none", "", "{}", 401),
     "DELETE /sections/{kind}/{name}": ("/sections/alarm/none", "", None, 401),
-    "POST /uses": ("/uses?from=a&to=b", "", "", 200),
     "GET /cluster": ("/cluster", "", None, 200),
     "DELETE /cluster/{member}": ("/cluster/127.0.0.1:1", "", None, 404),
     "GET /sessions": ("/sessions", "", None, 200),

@@ -3,10 +3,7 @@
 
 #include "front/access.h"
 #include "front/render.h"
-#include "automation/sharing/section_move.h"
 #include "automation/sharing/sharing.h"
-#include "base/utf8.h"
-#include "core/topics/filter.h"
 
 #include <stdio.h>
 
@@ -81,50 +78,6 @@ http_section(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return reply_json(c, h, server_section_version(conn_server(c), path.kind, path.name));
     http_reply_problem(c, h, 404, "not_found", SECTION_MISSING_TEXT);
     return ERR_OK;
-}
-
-enum { FROM, TO, NAME_BYTES_MAX = 1024 };
-static const struct http_param use_rows[] = {
-    [FROM] = HTTP_PARAM("from", SPACED, "an old name: TOPIC or TOPIC#FIELD", .is_list = true,
-                        .is_required = true, .max = NAME_BYTES_MAX),
-    [TO]   = HTTP_PARAM("to", SPACED, "the new name for each old one; empty if there is none",
-                        .is_list = true, .is_required = true, .max = NAME_BYTES_MAX),
-};
-const struct http_params http_uses_params = {HTTP_ROWS(use_rows), .form = FORM_GUESSED};
-
-static bool
-read_value_name(struct str text, struct value_name *name)
-{
-    size_t end  = str_index(text, '#');
-    name->topic = str_cut(text, 0, end);
-    name->field = end < text.n ? str_cut(text, end + 1, text.n) : (struct str){0};
-    return !topic_problem(name->topic) && utf8_is_valid(text) && str_index(text, '\n') == text.n &&
-           str_index(text, '\0') == text.n;
-}
-
-enum err
-http_uses(struct conn *c, struct http_conn *h, const struct http_ask *ask)
-{
-    struct http_arguments a;
-    struct replacements   all = {0};
-    if (!http_params_read(c, ask, &http_uses_params, &a))
-        return ERR_OK;
-    const struct http_value *from = &a.value[FROM], *to = &a.value[TO];
-    for (; from && to && all.count < REPLACEMENTS_MAX; from = from->next, to = to->next) {
-        struct replacement *r = &all.at[all.count++];
-        if (!from->text.p || !to->text.p || !read_value_name(from->text, &r->from) ||
-            (to->text.n > 0 &&
-             (!read_value_name(to->text, &r->to) || !r->from.field.p != !r->to.field.p)))
-            break;
-    }
-    if (from || to) {
-        http_refuse_parameter(c, "give 1 to 128 pairs of from and to, each with two topics or two "
-                                 "names of the form TOPIC#FIELD");
-        return ERR_OK;
-    }
-    buf_reset(&h->text);
-    server_list_uses(conn_server(c), &all, &h->text);
-    return reply_json(c, h, 0);
 }
 
 /* A proxy that compresses answers makes their tags weak, so the form of a tag is ignored. */

@@ -81,12 +81,6 @@ static const struct api_operation operations[] = {
         .headers = section_headers,
         .answers = JSON_ANSWER("the section is removed", "Removed"),
     },
-    {
-        .route   = "POST /uses",
-        .id      = "listUses",
-        .query   = &http_uses_params,
-        .answers = JSON_ANSWER("the sections that have to change", "UseList"),
-    },
     {0},
 };
 
@@ -152,20 +146,6 @@ static const struct api_field section_list[] = {
     {0},
 };
 
-static const struct api_field use[] = {
-    {"kind", "'alarm'|'republish'|'hook'", ""},
-    {"name", "string", ""},
-    {"text?", "string", "the section for the new names, as a body for PUT"},
-    {"version?", "string", "for If-Match"},
-    {"problem?", "string", "why there is no text"},
-    {0},
-};
-
-static const struct api_field use_list[] = {
-    {"sections", "Use[]", ""},
-    {0},
-};
-
 static const struct api_field section_option[] = {
     {"name", "string", ""},
     {"type", "'text'|'expression'|'path'|'flag'|'count'|'size'|'duration'",
@@ -200,8 +180,6 @@ static const struct api_schema schemas[] = {
     {"HookTested", hook_tested},
     {"Section", section},
     {"SectionList", section_list},
-    {"Use", use},
-    {"UseList", use_list},
     {"SectionOption", section_option},
     {"SectionKind", section_kind},
     {"SectionKindList", section_kind_list},

@@ -10,11 +10,9 @@
 #include "server/access/access_private.h"
 #include "automation/alarms/flaws.h"
 #include "server/core_access.h"
-#include "server/sections/announcements.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "automation/sharing/records.h"
-#include "automation/sharing/section_move.h"
 #include "automation/sharing/section_text.h"
 
 #include <stdio.h>
@@ -121,8 +119,8 @@ compare_names(const void *x, const void *y)
     return order != 0 ? order : !a->file - !b->file;
 }
 
-static struct config_sections
-collect_sections(const struct server *s)
+void
+server_list_sections(const struct server *s, struct buf *out)
 {
     struct config_sections all = {0};
     shared_visit(s, collect_section, &all);
@@ -131,13 +129,6 @@ collect_sections(const struct server *s)
             config_sections_append(&all, s->config->sections.at[i]);
     if (all.count > 0)
         qsort(all.at, all.count, sizeof(struct config_section *), compare_names);
-    return all;
-}
-
-void
-server_list_sections(const struct server *s, struct buf *out)
-{
-    struct config_sections all = collect_sections(s);
     render(out, STR("{\"sections\":["));
     for (uint32_t i = 0; i < all.count; i++) {
         render(out, i > 0 ? STR(",") : STR(""));
@@ -147,61 +138,6 @@ server_list_sections(const struct server *s, struct buf *out)
     if (shared_obstacle(s))
         render_string(out, "not_sharing", str_of(shared_obstacle(s)));
     render(out, STR("}"));
-    config_sections_free(&all);
-}
-
-struct use_list {
-    const struct server *server;
-    struct buf          *items;
-};
-
-/* A shared section also differs between brokers, for a moment after each change. */
-static void
-list_foreign(void *ctx, struct str kind, struct str name, const char *broker)
-{
-    const struct use_list *list  = ctx;
-    struct buf            *items = list->items;
-    char                   problem[400];
-    if (!str_lists(STR("alarm, republish"), kind) ||
-        server_section_version(list->server, kind, name) != 0)
-        return;
-    snprintf(problem, sizeof problem, "check in the file of %s whether it uses the old topic",
-             broker);
-    buf_sayf(items, ",{\"kind\":\"%.*s\"", STR_ARG(kind));
-    render_string(items, "name", name);
-    render_string(items, "problem", str_of(problem));
-    render(items, STR("}"));
-}
-
-void
-server_list_uses(const struct server *s, const struct replacements *replacements, struct buf *out)
-{
-    struct config_sections all   = collect_sections(s);
-    struct buf             items = {0}, text = {0};
-    for (uint32_t i = 0; i < all.count; i++) {
-        const struct config_section *one = all.at[i];
-        const char                  *problem;
-        buf_reset(&text);
-        if (!section_move(one, replacements, &text, &problem))
-            continue;
-        buf_sayf(&items, ",{\"kind\":\"%s\",\"name\":\"%s\"", one->kind, one->name);
-        if (one->file || problem) {
-            render_string(&items, "problem",
-                          str_of(one->file ? "change it in the configuration file" : problem));
-        } else {
-            render_key(&items, "version");
-            render_hex(&items, server_section_version(s, str_of(one->kind), str_of(one->name)));
-            render_string(&items, "text", buf_str(&text));
-        }
-        render(&items, STR("}"));
-    }
-    announcements_visit_foreign(s, list_foreign, &(struct use_list){s, &items});
-    render(out, STR("{\"sections\":["));
-    if (items.n > 0)
-        render(out, str_cut(buf_str(&items), 1, items.n));
-    render(out, STR("]}"));
-    buf_fini(&items);
-    buf_fini(&text);
     config_sections_free(&all);
 }
 

@@ -9,14 +9,11 @@
 
 struct conn;
 struct outcome;
-struct replacements;
 struct server;
 
 /* Each of these appends a JSON object. */
 void server_list_section_kinds(struct buf *out);
 void server_list_sections(const struct server *s, struct buf *out);
-void server_list_uses(const struct server *s, const struct replacements *replacements,
-                      struct buf *out);
 /* Appends the options of the shared section, or else of the file's.  Returns false if there is
  * neither. */
 bool server_show_section(const struct server *s, struct str kind, struct str name, struct buf *out);

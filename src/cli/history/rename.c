@@ -134,11 +134,12 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
     /* Without statistics, the broker reads its whole log. */
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
     const struct str made = options_flag(o, "move") ? find_rename(h, o) : STR("");
-    if (made.n > 0) {
+    if (view_open(&answer, made)) {
         if (options_flag(o, "json"))
             printf("%.*s\n", STR_ARG(made));
-        cli_sayf(o, "the rename exists already, and stays as it is\n");
-        return EXIT_OK;
+        else
+            printf("The rename exists already, and stays as it is.\n");
+        return uses_report(h, o, &answer);
     }
     enum hearsay_status status =
         o->operand_count == 0 ? hearsay_call(h, "GET", "/renames", &body, &bytes)
@@ -158,7 +159,9 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
         (o->operand_count == 0 ? describe_list : describe_change)(&answer, &out);
     bool is_written = cli_write(NAME, buf_str(&out));
     buf_fini(&out);
-    return is_written ? EXIT_OK : EXIT_ERROR;
+    if (!is_written)
+        return EXIT_ERROR;
+    return o->operand_count == 2 ? uses_report(h, o, &answer) : EXIT_OK;
 }
 
 int
@@ -186,8 +189,6 @@ cli_rename(int argc, char **argv)
     }
     struct hearsay *h = cli_open(&o, NAME);
     code              = h ? run_request(h, &o, given ? at : NULL) : EXIT_USAGE;
-    if (code == EXIT_OK && o.operand_count == 2)
-        code = uses_report(h, &o, str_of(o.operand[0]), str_of(o.operand[1]));
     hearsay_close(h);
     return code;
 }

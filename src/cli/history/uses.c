@@ -1,27 +1,26 @@
 #include "cli/history/uses.h"
 
 #include "base/arena.h"
+#include "cli/history/section_move.h"
 #include "cli/print/plain.h"
-#include "cli/print/view.h"
 #include "cli/pubsub/retained.h"
 #include "client/handle.h"
 #include "codec/json_write.h"
 #include "core/topics/filter.h"
-#include "history/series/renames.h"
 
 #include <stdio.h>
 
 #define BOARDS "$boards/"
 #define NAMES "$names/"
 
-enum { BOARD_BYTES_MAX = 64000, NOT_FOUND = 404 };
+enum { BOARD_BYTES_MAX = 64000 };
 
 struct job {
     struct hearsay    *broker;
-    struct series_name from, to;
+    struct replacement r;
     bool               moves;
     struct arena       arena;
-    struct buf         report;
+    FILE              *report;
     unsigned           movable_count;
     int                code;
 };
@@ -31,11 +30,11 @@ static void
 note_use(struct job *j, struct str kind, struct str name, struct str problem)
 {
     struct buf line = {0};
-    buf_sayf(&line, "%s %.*s %.*s%s%.*s",
-             j->moves && problem.n == 0 ? "moved:" : "left behind:", STR_ARG(kind), STR_ARG(name),
-             problem.n > 0 ? ": " : "", STR_ARG(problem));
-    plain_add(&j->report, buf_str(&line), PLAIN_LINE);
-    buf_sayf(&j->report, "\n");
+    plain_add(&line, name, PLAIN_LINE);
+    buf_append(&line, problem.n > 0 ? STR(": ") : STR(""));
+    plain_add(&line, problem, PLAIN_LINE);
+    fprintf(j->report, "%s: %.*s %.*s\n", j->moves && problem.n == 0 ? "moved" : "left behind",
+            STR_ARG(kind), STR_ARG(buf_str(&line)));
     buf_fini(&line);
     j->movable_count += problem.n == 0;
 }
@@ -61,86 +60,86 @@ copy_member(struct job *j, const struct view *v, const char *key)
     return text;
 }
 
-static const char *
-join(struct job *j, const char *prefix, struct str rest)
+static bool
+check_reading(struct job *j, const char *what, enum hearsay_status status)
 {
-    size_t bytes = strlen(prefix) + rest.n + 1;
-    char  *text  = arena_take(&j->arena, bytes);
-    snprintf(text, bytes, "%s%.*s", prefix, STR_ARG(rest));
-    return text;
+    if (status != HEARSAY_OK)
+        fprintf(stderr, "hearsay rename: cannot check %s: %.*s\n", what,
+                STR_ARG(check_status(j, status)));
+    return status == HEARSAY_OK;
+}
+
+/* Calls `visit` for each object in a list of the broker's answer. */
+static void
+visit_list(struct job *j, const char *path, const char *key,
+           void (*visit)(struct job *, const struct view *))
+{
+    const char       *body;
+    size_t            bytes;
+    struct view       v;
+    struct json_value item;
+    if (!check_reading(j, path, hearsay_call(j->broker, "GET", path, &body, &bytes)) ||
+        !view_open(&v, arena_copy(&j->arena, str_of(body))))
+        return;
+    for (struct str rest = view_items(view_get(&v, key));
+         view_next(&rest, &item) && view_open(&v, item.raw);)
+        visit(j, &v);
+}
+
+/* A broker knows only the names of the sections in the files of its peers. */
+static void
+visit_difference(struct job *j, const struct view *v)
+{
+    if (str_lists(STR("alarm, republish, hook"), view_raw(v, "kind")) &&
+        !view_has_text(v, "how", STR("only_here")))
+        fprintf(j->report, "not checked: %.*s %.*s at the broker %.*s\n",
+                STR_ARG(view_raw(v, "kind")), STR_ARG(view_raw(v, "name")),
+                STR_ARG(view_raw(v, "broker")));
 }
 
 static void
-visit_sections(struct job *j, struct str from, struct str to)
+visit_section(struct job *j, const struct view *v)
 {
-    const struct hearsay_pair names[] = {{"from", join(j, "", from)}, {"to", join(j, "", to)}};
-    const struct request_call search  = {"POST", "/uses", names, .param_count = 2};
-    const char               *body;
-    size_t                    bytes;
-    struct view               answer, use;
-    struct json_value         item;
-    const struct str failure = check_status(j, handle_call(j->broker, &search, &body, &bytes));
-    if (failure.n > 0 || !view_open(&answer, arena_copy(&j->arena, str_of(body)))) {
-        fprintf(stderr, "hearsay rename: check alarms and other sections yourself: %s\n",
-                hearsay_http_status(j->broker) == NOT_FOUND
-                    ? "this broker is too old to search them"
-                    : hearsay_text(j->broker));
-        return;
-    }
-    for (struct str rest = view_items(view_get(&answer, "sections"));
-         view_next(&rest, &item) && view_open(&use, item.raw);) {
-        const struct str kind = copy_member(j, &use, "kind"), name = copy_member(j, &use, "name");
-        struct str       problem = copy_member(j, &use, "problem");
-        char             path[256], tag[32];
-        snprintf(path, sizeof path, "/sections/%.*s/%.*s", STR_ARG(kind), STR_ARG(name));
-        snprintf(tag, sizeof tag, "\"%.*s\"", STR_ARG(view_raw(&use, "version")));
-        const struct request_call put = {"PUT", path, .type = "text/plain",
-                                         .body      = copy_member(j, &use, "text"),
-                                         .condition = {"If-Match", tag}};
-        if (j->moves && problem.n == 0)
-            problem = check_status(j, handle_call(j->broker, &put, &body, &bytes));
-        note_use(j, kind, name, problem);
-    }
+    const struct str kind = view_raw(v, "kind"), name = view_raw(v, "name");
+    struct buf       options = {0};
+    const char      *problem = section_move(v, &j->r, &options), *body;
+    char             path[256], tag[32];
+    snprintf(path, sizeof path, "/sections/%.*s/%.*s", STR_ARG(kind), STR_ARG(name));
+    snprintf(tag, sizeof tag, "\"%.*s\"", STR_ARG(view_raw(v, "version")));
+    const struct request_call put = {"PUT", path, .type = "application/json",
+                                     .body = buf_str(&options), .condition = {"If-Match", tag}};
+    if (problem && view_has_text(v, "source", STR("file")))
+        note_use(j, kind, name, STR("change it in the configuration file"));
+    else if (problem && !*problem && j->moves)
+        note_use(j, kind, name, check_status(j, handle_call(j->broker, &put, &body, &(size_t){0})));
+    else if (problem)
+        note_use(j, kind, name, str_of(problem));
+    buf_fini(&options);
 }
 
 /* ---- retained messages ---- */
 
-struct message {
-    struct str      topic, body;
-    struct message *next;
-};
-
-struct collector {
-    struct arena    *arena;
-    struct message **end;
-};
-
 static bool
-collect_message(void *data, const struct hearsay_message *m)
+collect_message(void *list, const struct hearsay_message *m)
 {
-    struct collector *c = data;
-    if (m->body_bytes > BOARD_BYTES_MAX)
-        return true;
-    struct message *copy = arena_take(c->arena, sizeof *copy);
-    copy->topic          = arena_copy(c->arena, str_of(m->topic));
-    copy->body           = arena_copy(c->arena, (struct str){m->body, m->body_bytes});
-    *c->end              = copy;
-    c->end               = &copy->next;
+    if (m->body_bytes <= BOARD_BYTES_MAX)
+        buf_sayf(list, "%s%c%.*s%c", m->topic, 0, (int)m->body_bytes, (const char *)m->body, 0);
     return true;
 }
 
-/* Returns false after it has reported a failure. */
-static bool
-read_messages(struct job *j, const char *filter, struct message **list)
+/* Returns the topic and the body of each message, each with a zero byte at its end.  After a
+ * failure, the pointer is NULL. */
+static struct str
+read_messages(struct job *j, const char *filter)
 {
-    struct collector c      = {&j->arena, list};
-    struct buf       cursor = {0};
-    const struct str failure =
-        check_status(j, retained_read(j->broker, filter, true, collect_message, &c, &cursor));
+    struct buf list = {0}, cursor = {0};
+    struct str copy = {0};
+    if (check_reading(j, filter,
+                      retained_read(j->broker, filter, true, collect_message, &list, &cursor)))
+        copy = arena_copy(&j->arena, buf_str(&list));
+    buf_fini(&list);
     buf_fini(&cursor);
-    if (failure.n > 0)
-        fprintf(stderr, "hearsay rename: cannot check boards and names: %.*s\n", STR_ARG(failure));
-    return failure.n == 0;
+    return copy;
 }
 
 /* Returns why the message was not stored, or an empty text. */
@@ -168,18 +167,18 @@ move_source(struct job *j, struct board *b, struct str object)
         return;
     const struct str topic = copy_member(j, &source, "topic");
     const struct str field = copy_member(j, &source, "field");
-    const struct str next  = j->to.field.p ? j->to.field : field;
-    if (filter_problem(topic) || !filter_match(topic, j->from.topic) ||
-        (j->from.field.p && !str_eq(field, j->from.field)))
+    const struct str next  = j->r.to.field.p ? j->r.to.field : field;
+    if (filter_problem(topic) || !filter_match(topic, j->r.from.topic) ||
+        (j->r.from.field.p && !str_eq(field, j->r.from.field)))
         return;
     if (!filter_is_literal(topic)) {
-        if (!filter_match(topic, j->to.topic) || !str_eq(field, next))
+        if (!filter_match(topic, j->r.to.topic) || !str_eq(field, next))
             b->problem = STR("the filter of a chart does not match the new sensor");
         return;
     }
     size_t at = (size_t)(object.p - b->rest.p);
     buf_sayf(&b->moved, "%.*s{\"topic\":", (int)at, (const char *)b->rest.p);
-    CHECK(json_add_text(&b->moved, j->to.topic) == ERR_OK);
+    CHECK(json_add_text(&b->moved, j->r.to.topic) == ERR_OK);
     buf_sayf(&b->moved, ",\"field\":");
     CHECK(json_add_text(&b->moved, next) == ERR_OK);
     for (const struct json_member *m = source.all.at; m < source.all.at + source.all.count; m++) {
@@ -192,13 +191,13 @@ move_source(struct job *j, struct board *b, struct str object)
 }
 
 static void
-visit_board(struct job *j, const struct message *m)
+visit_board(struct job *j, struct str topic, struct str body)
 {
-    const struct str  name = str_cut(m->topic, strlen(BOARDS), m->topic.n);
-    struct board      b    = {.rest = m->body};
+    const struct str  name = str_cut(topic, strlen(BOARDS), topic.n);
+    struct board      b    = {.rest = body};
     struct view       v;
     struct json_value item, source;
-    for (struct str items = view_items(view_open(&v, m->body) ? view_get(&v, "items") : NULL);
+    for (struct str items = view_items(view_open(&v, body) ? view_get(&v, "items") : NULL);
          view_next(&items, &item);) {
         struct str series = view_items(view_open(&v, item.raw) ? view_get(&v, "series") : NULL);
         if (series.n == 0)
@@ -211,7 +210,7 @@ visit_board(struct job *j, const struct message *m)
         note_use(j, STR("board"), name,
                  b.moved.n > BOARD_BYTES_MAX
                      ? STR("it would be larger than 64 KB")
-                     : write_message(j, (const char *)m->topic.p, buf_str(&b.moved)));
+                     : write_message(j, (const char *)topic.p, buf_str(&b.moved)));
     }
     if (b.problem.n > 0)
         note_use(j, STR("board"), name, b.problem);
@@ -222,43 +221,43 @@ visit_board(struct job *j, const struct message *m)
 static void
 visit_name(struct job *j)
 {
-    const char     *from = join(j, NAMES, j->from.topic), *to = join(j, NAMES, j->to.topic);
-    struct message *old = NULL, *taken = NULL;
-    struct view     v;
-    if (topic_problem(str_of(from)) || !read_messages(j, from, &old) || !old ||
-        !read_messages(j, to, &taken))
+    char from[TOPIC_BYTES_MAX + sizeof NAMES], to[sizeof from];
+    snprintf(from, sizeof from, NAMES "%.*s", STR_ARG(j->r.from.topic));
+    snprintf(to, sizeof to, NAMES "%.*s", STR_ARG(j->r.to.topic));
+    const struct str old = topic_problem(str_of(from)) ? STR("") : read_messages(j, from);
+    if (old.n == 0 || strcmp(from, to) == 0)
         return;
-    if (j->from.field.p && !(view_open(&v, old->body) && view_open(&v, view_raw(&v, "fields")) &&
-                             json_member(&v.all, j->from.field)))
-        return;
-    struct str problem = j->from.field.p ? STR("name the new field in the web UI")
-                         : taken && !str_eq(taken->body, old->body)
+    const struct str taken = read_messages(j, to);
+    struct str problem = j->r.from.field.p || !taken.p ? STR("name the new sensor in the web UI")
+                         : taken.n > 0
                              ? STR("the new topic has a name of its own")
-                             : write_message(j, to, old->body);
-    if (problem.n == 0)
-        problem = write_message(j, from, STR(""));
-    note_use(j, STR("name"), str_of(from), problem);
+                             : write_message(j, to, str_cut(old, strlen(from) + 1, old.n - 1));
+    note_use(j, STR("name"), str_of(from),
+             problem.n > 0 ? problem : write_message(j, from, STR("")));
 }
 
 int
-uses_report(struct hearsay *h, const struct options *o, struct str from, struct str to)
+uses_report(struct hearsay *h, const struct options *o, const struct view *rename)
 {
-    struct job      j      = {.broker = h, .moves = options_flag(o, "move")};
-    struct message *boards = NULL;
-    if (str_eq(from, to) || series_name_parse(from, &j.from) || series_name_parse(to, &j.to))
+    struct job j = {h, .moves = options_flag(o, "move"),
+                    .report = options_flag(o, "json") ? stderr : stdout};
+    if (series_name_parse(str_of(o->operand[0]), &j.r.from) ||
+        series_name_parse(str_of(o->operand[1]), &j.r.to))
         return EXIT_OK;
-    visit_sections(&j, from, to);
-    read_messages(&j, BOARDS "+", &boards);
-    for (; boards; boards = boards->next)
-        visit_board(&j, boards);
+    j.r.factor = arena_copy(&j.arena, view_raw(rename, "factor"));
+    visit_list(&j, "/cluster", "differences", visit_difference);
+    visit_list(&j, "/sections", "sections", visit_section);
+    bool is_in_place = strcmp(o->operand[0], o->operand[1]) == 0;
+    for (struct str rest = is_in_place ? STR("") : read_messages(&j, BOARDS "+"); rest.n > 0;) {
+        const struct str topic = str_take_until(&rest, '\0');
+        visit_board(&j, topic, str_take_until(&rest, '\0'));
+    }
     visit_name(&j);
     if (j.movable_count > 0 && !j.moves)
-        buf_sayf(&j.report, "To move what is shared, repeat this command with --move.\n");
-    if (j.report.n > 0 && options_text(o, "factor"))
-        buf_sayf(&j.report, "The factor does not apply to limits and units: adjust them.\n");
-    if (j.report.n > 0)
-        fprintf(options_flag(o, "json") ? stderr : stdout, "%.*s", STR_ARG(buf_str(&j.report)));
-    buf_fini(&j.report);
+        fprintf(j.report, "To move what is shared, repeat this command with --move.\n");
+    else if (j.movable_count > 0 && j.r.factor.n > 0)
+        fprintf(j.report, "Expressions allow for the factor. Check the units of tiles, names and "
+                          "unchanged copies.\n");
     arena_fini(&j.arena);
     return j.code != EXIT_OK ? j.code : cli_finish("rename");
 }

@@ -342,26 +342,6 @@ announcements_log_differences(const struct server *s)
     find_differences(s->sections->announcements, log_difference, NULL);
 }
 
-struct foreign_visit {
-    foreign_visitor *visit;
-    void            *ctx;
-};
-
-static void
-visit_if_foreign(void *ctx, const struct difference *d)
-{
-    const struct foreign_visit *v = ctx;
-    if (d->how != HOW_ONLY_HERE)
-        v->visit(v->ctx, d->kind, d->name, d->broker);
-}
-
-void
-announcements_visit_foreign(const struct server *s, foreign_visitor *visit, void *ctx)
-{
-    find_differences(s->sections->announcements, visit_if_foreign,
-                     &(struct foreign_visit){visit, ctx});
-}
-
 /* ---- GET /cluster ---- */
 
 struct str

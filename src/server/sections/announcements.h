@@ -36,9 +36,6 @@ void announcements_on_frame(struct server *s, struct str text);
 struct str announcements_find_runner(const struct server *s, const struct connector_report *here);
 /* Appends the keys `remote_connectors` and `differences` of GET /cluster, unless they are empty. */
 void announcements_render(const struct server *s, struct buf *out);
-/* Visits what other brokers have, and this one lacks or has with other settings. */
-typedef void foreign_visitor(void *ctx, struct str kind, struct str name, const char *broker);
-void         announcements_visit_foreign(const struct server *s, foreign_visitor *visit, void *ctx);
 /* Logs the differences, for a reload. */
 void announcements_log_differences(const struct server *s);
 

@@ -7,8 +7,9 @@ import pytest
 
 from support import charts, releases
 from support.browser_page import Page, sign_in
-from support.cluster import free_ports
-from support.house import HOSTILE, RETAIN, add_user, publish_all, save_board
+from support.cluster import free_ports, hearsay, wait_for
+from support.house import HOSTILE, RETAIN, add_user, login, publish_all, save_board, start_in_the_past
+from support.section_moves import MOVES, parse_sides
 
 SHARING = ["--shared-sections", "yes"]
 
@@ -33,6 +34,7 @@ def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
     (tmp_path / "a.conf").write_text('[alarm "local"]\ntopic = shed/old\nsilent = 1h\n')
     [broker] = cluster.make(1, args=[*SHARING, "--statistics", "1y", "--config", str(tmp_path / "a.conf")])
     add_user(broker, "ada", role="admin")
+    add_user(broker, "mo", role="monitor", subscribe=["#"])
     rows = "".join(f"{charts.iso(time.time() - 600 * i)},{4 + i % 3}\n" for i in range(1, 50))
     charts.import_text(broker, "time,shed/old#temperature\n" + rows)
     publish_all(broker, [("shed/old", '{"temperature":4,"battery":80}'), ("new one", '{"temp":-6,"humidity":50}')])
@@ -41,7 +43,6 @@ def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
 
     with Page(broker.url("/#charts?topic=shed/old&field=temperature")) as page:
         add_frost_alarm(page, "reports about every 10 min")
-        page.check()
         page.click("#alarm-save")
         page.click("#toast a")
         assert {
@@ -54,17 +55,21 @@ def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
         page.wait(".alarm:has-text('No value since') .badge", "No data")
         broker.publish("shed/old/availability", "offline", headers=RETAIN)
         page.wait(".alarm:has-text('frost') .badge", "Offline", timeout=60)
-        page.check()
 
-        page.go("#device/shed/old")
+    with Page(broker.url("/#alarms"), extraHTTPHeaders=login("mo", "mo-secret")) as page:
+        page.wait(".alarm:has-text('local')", "Some devices are offline", timeout=60)
+
+    with Page(broker.url("/#device/shed/old")) as page:
         page.click("#device-replace")
         page("await page.selectOption('#replace-device', {label: 'new one'})")
-        page.wait("#replace-moving", "The alarm “frost”")
+        page.wait("#replace-moving", "Alarm “frost”")
         assert page.texts("#replace-staying li") == [
-            "The alarm “local”: change it in the configuration file.",
-            "A tile on the board “home”: no value of the new device fits it.",
+            "Alarm “local”\nChange it in the configuration file.",
+            "Battery on the board “home”\nNo new value continues it.",
         ]
         page.check()
+        page.click("#replace-obstacle button")
+        sign_in(page, "ada")
         page.click("#replace-go")
         page.wait("#toast", "“local” did not move")
         page.go("#boards")
@@ -77,7 +82,7 @@ def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
 
 
 @pytest.mark.long
-def test_the_wait_follows_the_pace(broker):
+def test_the_wait_follows_the_pace(cluster, tmp_path):
     """Broken if an outage lengthens the wait, or a nightly pause or a sensor that reports only changes raises false alarms."""
     cases = [  # the pauses in minutes
         ([5] * 50 + [900, 5, 700], "30m", []),
@@ -86,6 +91,9 @@ def test_the_wait_follows_the_pace(broker):
         ([2, 90, 4, 600, 8, 30, 200], "2d", ["t"]),
         ([5], "2d", ["t"]),
     ]
+    switch = [("tele/pump/STATE", '{"Heap":25,"POWER":"ON"}')]
+    broker = start_in_the_past(cluster, tmp_path, range(8, 0, -1), lambda _: switch)
+    broker.publish("stat/pump/POWER", "ON")
     weeks = [[{"time": charts.iso(60 * sum(pauses[:i]))} for i in range(len(pauses) + 1)] for pauses, *_ in cases]
     with Page(broker.url("/#alarms")) as page:
         found = page(
@@ -94,16 +102,24 @@ def test_the_wait_follows_the_pace(broker):
             return Promise.all(weeks.map(points => advise({{topic: 't', field: ''}}, [{{points}}])));
         }}, {json.dumps(weeks)})"""
         )
+        page.go("#charts?topic=stat/pump/POWER")
+        page.click("#chart-alarm")
+        page.wait("#alarm-pace", "only changes. Its device reports about every")
+        assert page("return page.inputValue('#alarm [name=no-data]')") == "3h"
+        assert page("return page.inputValue('#alarm [name=device]')") == "stat/pump/POWER\ntele/pump/STATE"
     assert [(one["wait"], one["device"]) for one in found] == [case[1:] for case in cases]
 
 
 @pytest.mark.long
-def test_the_dialog_works_beside_an_older_member(cluster):
+def test_the_dialog_works_beside_an_older_member(cluster, tmp_path):
     """Broken if the options that 0.4.0 lacks keep an alarm from being saved, or are left out in silence."""
-    ports = free_ports(2)
-    cluster.write_peers(ports)
-    broker = cluster.add(ports[0], args=SHARING).start()
-    older = cluster.add(ports[1], args=SHARING, program=releases.build("08899128")).start()
+    (tmp_path / "key").touch(0o600)
+    (tmp_path / "key").write_text(hearsay("key").stdout)
+    ports, args = free_ports(2), [*SHARING, "--cluster-key", str(tmp_path / "key")]
+    broker = cluster.add(ports[0], args=args).start()
+    older = cluster.add(
+        ports[1], args=[*args, "--join", f"127.0.0.1:{broker.port}"], program=releases.build("08899128")
+    ).start()
     cluster.wait_linked()
     add_user(broker, "ada", role="admin")
     broker.publish("shed", "4")
@@ -112,4 +128,26 @@ def test_the_dialog_works_beside_an_older_member(cluster):
         page.click("#alarm-save")
         page.wait("#toast", "upgrade all brokers")
     assert set(options_of(broker, "frost")) == {"topic", "when", "message"}
-    assert "too old to search" in broker.cli("rename", "shed", "hut", "--port", str(older.port)).stderr
+    wait_for(lambda: "when" in options_of(older, "frost"), 30, "the alarm at the older member")
+    assert "left behind: alarm frost" in older.cli("rename", "shed", "hut").stdout
+
+
+@pytest.mark.long
+def test_the_dialog_rewrites_sections_as_the_command_does(broker):
+    """Broken if a use is missed, or a text that only resembles the topic changes."""
+    cases = [[parse_sides(lines)[0], *(name.split("#") for name in names.split())] for names, _, lines, _ in MOVES]
+    with Page(broker.url("/#alarms")) as page:
+        found = page(
+            f"""return page.evaluate(async cases => {{
+            const {{moveOptions}} = await import('/page/section_move.js');
+            const move = async ([options, from, to]) => moveOptions(options, from[0], (field = '') =>
+                (from[1] ?? field) === field ? {{topic: to[0], field: to[1] ?? field}} : {{topic: from[0], field}});
+            return Promise.all(cases.map(one => move(one).catch(problem => problem.message)));
+        }}, {json.dumps(cases)})"""
+        )
+    for (*_, lines, problem), moved in zip(MOVES, found):
+        assert (
+            problem in moved
+            if problem
+            else {**moved, "field": moved.get("field", "")} == {"field": "", **parse_sides(lines)[1]}
+        ), lines

@@ -314,12 +314,11 @@ def count_or_list_deletions(scene, method, path):
     return client.call(method, scene.fill(path))[0] not in (401, 403)
 
 
-@row("HTTP POST /renames", ADMIN, path="/renames")
-@row("HTTP POST /uses", ADMIN, path="/uses")
-def rename(scene, path):
+@row("HTTP POST /renames", ADMIN)
+def rename(scene):
     client = scene.http()
     yield
-    return client.call("POST", scene.fill(path + "?from={topic}&to={topic}/new"), "")[0] not in (401, 403)
+    return client.call("POST", scene.fill("/renames?from={topic}&to={topic}/new"), "")[0] not in (401, 403)
 
 
 @row("HTTP GET /delayed/{filter}", SUBSCRIBE)
