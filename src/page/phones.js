@@ -125,6 +125,7 @@ export async function editPhone(phone) {
   findAs("phone-title", HTMLElement).textContent = phone ? `Change “${phone.name}”` : "Add a phone";
   findAs("phone-new", HTMLElement).hidden = phone !== undefined;
   findAs("phone-kept", HTMLElement).hidden = !phone;
+  findAs("phone-header", HTMLElement).hidden = !phone?.options.header?.length;
   details.open = false;
   if (phone) service.value = serviceOf(phone.options);
   name.value = phone?.name ?? freeName("hook", "phone");

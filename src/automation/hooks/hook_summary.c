@@ -99,8 +99,10 @@ hook_summary_make(const struct entry *const *states, uint32_t count, bool lists_
     const struct str alarm      = find_text(&summary, "alarm");
     struct buf       message    = {0};
     bool             is_mixed   = false;
+    uint32_t         on_count   = 0;
     for (const struct line *l = lines; l < lines + line_count; l++) {
         is_mixed = is_mixed || !str_eq(find_text(l->newest, "alarm"), alarm);
+        on_count += l->newest == l->on;
         if (l->newest == l->on)
             summary = *l->newest;
     }
@@ -112,8 +114,9 @@ hook_summary_make(const struct entry *const *states, uint32_t count, bool lists_
     copy_text(&summary, "alarm", body);
     copy_text(&summary, "topic", body);
     copy_text(&summary, "reason", body);
-    if (is_mixed) {
-        buf_sayf(body, ",\"title\":\"%u alarms\"", line_count);
+    if (is_mixed && on_count != 1) {
+        buf_sayf(body, ",\"title\":\"%u alarms %s\"", on_count > 0 ? on_count : line_count,
+                 on_count > 0 ? "are on" : "have ended");
     } else {
         copy_text(&summary, "title", body);
         copy_text(&summary, "link", body);

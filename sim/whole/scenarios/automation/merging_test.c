@@ -15,9 +15,9 @@ enum { MINUTE_MS = 60000, TURN_MS = MINUTE_MS + 5000 };
     "body = text('state') || ifnull('*' || text('merged'), '') || ' ' || text('message')\n"
 
 static const char *heard = ""; /* a word for each notification, such as "on*3" for three states */
-static const char *last_message = "";
-static const char *poison       = "none"; /* a body with these words gets `poison_status` */
-static int         status       = 200, poison_status;
+static const char *last_message = "", *last_url = "";
+static const char *poison = "none"; /* a body with these words gets `poison_status` */
+static int         status = 200, poison_status;
 static uint32_t    last_broker, shut_out = ALL_BROKERS; /* the requests of the latter get 429 */
 
 static struct web_answer
@@ -29,6 +29,7 @@ serve(const struct web_request *r)
         struct str message = r->body, word = str_cut(message, 0, str_index(message, ' '));
         heard        = text_of("%s%s%.*s", heard, *heard != '\0' ? " " : "", STR_ARG(word));
         last_message = text_of("%.*s", STR_ARG(str_cut(message, word.n + 1, message.n)));
+        last_url     = text_of("%s", r->url);
         last_broker  = r->broker;
     }
     return (struct web_answer){.status = answer, .delay_ms = 5};
@@ -107,12 +108,15 @@ name_plugs(int count, const char *condition)
 
 SCENARIO(the_silences_of_named_sensors_are_merged_across_alarms)
 {
-    start_with(1, "no", name_plugs(8, "silent = 100s"));
+    start_with(
+        1, "no",
+        text_of("query = json_object('title', text('title'))\n%s", name_plugs(8, "silent = 100s")));
     set_plugs(A, 1, 8, 0);
     expect_after(100000 + TURN_MS, "on on*7");
     expect_that(strstr(last_message, "Also on (2): Plug, Plug"));
     set_plugs(A, 1, 8, 0);
     expect_after(TURN_MS, "on on*7 off*8");
+    expect_text(last_url, "http://web/?title=8%20alarms%20have%20ended");
 }
 
 SCENARIO(sensors_that_are_missed_over_seven_minutes_take_five_notifications)
