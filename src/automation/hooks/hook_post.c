@@ -298,7 +298,8 @@ hook_post_is_accepted(const struct hook_options *o, const struct http_client_ans
 static void
 note_partial_write(struct failure_tally *failures, struct str text)
 {
-    struct buf reason = {0}, shown = {0};
+    struct buf reason, shown = {0};
+    buf_init(&reason, 0);
     for (size_t i = 0; i < text.n && text.p[i] != '"' && text.p[i] >= ' '; i++) {
         i += str_starts(str_cut(text, i, text.n), STR("\\\""));
         if (text.p[i] == '\'')
