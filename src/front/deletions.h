@@ -19,6 +19,15 @@ enum {
     READING_REMOVALS_BYTES_MAX = DELETIONS_KEPT_BYTES / 2,
 };
 
+/* A blob with its texts.  The members of a target mean the same as those of a request. */
+struct delete_targets {
+    uint32_t count; /* at least 1 */
+    struct delete_target {
+        struct str  filter, field;
+        struct wall since, before;
+    } at[];
+};
+
 struct delete_request {
     struct str         filter; /* valid; empty: `ids` name the messages */
     struct wall        before; /* not negative, or DELETION_ANY_TIME */
@@ -30,6 +39,9 @@ struct delete_request {
      * too. */
     struct wall since;
     struct str  field; /* a field's path, without a zero byte */
+    /* Unless this is NULL, each target gets a deletion, and `filter` has to be that of the first.
+     * The engine embedded stores all or none, and jetstream says so if it has stored only some. */
+    struct delete_targets *targets;
 };
 
 struct delete_result {

@@ -22,6 +22,7 @@ struct js_delete_job {
     struct delete_result   result;
     bool                   has_heads;
     struct mono            written_at;
+    struct deletion_rows   unconfirmed;
     struct deletion_walk  *walk; /* of a dry run */
     uint8_t                filter[TOPIC_BYTES_MAX];
 };
@@ -35,6 +36,8 @@ finish_job(struct js_delete_job *j, enum err err)
         j->done(c, &j->result);
     *j->slot = NULL;
     deletion_walk_free(j->walk);
+    deletion_rows_fini(&j->unconfirmed);
+    blob_drop(j->request.targets);
     mem_free(j);
 }
 
@@ -56,21 +59,28 @@ on_counted(void *ctx)
     finish_job(j, ERR_OK);
 }
 
+/* All records leave in one turn, so a client that goes away cannot divide them. */
 static enum err
-write_deletion(struct js_delete_job *j, const struct conn *c, const struct deletion *d)
+write_deletion(struct js_delete_job *j, const struct conn *c, struct deletion d)
 {
-    char       key[DELETION_KEY_BYTES];
-    struct buf body;
-    buf_init(&body, 0);
-    const struct record record = deletion_record(d, key, &body);
-    enum err            e      = deletion_fits(j->js->deletions, &record)
-                                     ? js_deleting_write(j->js, record.key, record.body)
-                                     : ERR_LIMIT;
-    if (e == ERR_OK)
-        deletion_log(c, &record);
-    buf_fini(&body);
+    struct deletion_rows *rows = &j->unconfirmed;
+    while (deletion_take_target(&d, &j->request, rows->count))
+        if (!deletion_rows_add(rows, j->js->server, d))
+            return ERR_LIMIT;
+    if (!deletion_fits(j->js->deletions, rows->at, rows->count))
+        return ERR_LIMIT;
+    for (uint32_t i = 0; i < rows->count; i++) {
+        enum err e = js_deleting_write(j->js, rows->at[i].key, rows->at[i].body);
+        if (e != ERR_OK && i > 0)
+            return js_unavailable(j->js, "only some of the series are deleted, because the servers "
+                                         "are busy: repeat the request");
+        if (e != ERR_OK)
+            return e == ERR_LIMIT ? e : log_unavailable(&j->js->bucket[BUCKET_RECORDS]);
+        if (i == 0)
+            deletion_log(c, rows->at);
+    }
     j->written_at = js_now(j->js);
-    return e == ERR_OK || e == ERR_LIMIT ? e : log_unavailable(&j->js->bucket[BUCKET_RECORDS]);
+    return ERR_OK;
 }
 
 static enum err
@@ -98,7 +108,7 @@ make_deletion(struct js_delete_job *j, const struct conn *c)
         d.mark_count = deletion_sort_marks(marks, d.mark_count, true);
     }
     if (!r->is_dry_run)
-        return write_deletion(j, c, &d);
+        return write_deletion(j, c, d);
     j->walk = deletion_walk_new(js, &d, false, on_counted, j);
     return ERR_OK;
 }
@@ -134,6 +144,8 @@ js_delete(struct conn *c, const struct delete_request *request, delete_done *don
                                                .request = *request,
                                                .result  = {.is_dry_run = request->is_dry_run}};
     j->request.filter = str_copy(&text, request->filter);
+    if (request->targets)
+        blob_keep(request->targets);
     /* This engine has no statistics, so the kind that all releases know has the same effect, if a
      * limit of the time makes it spare the side records. */
     if (request->kind == DELETE_MESSAGES_ONLY) {
@@ -148,9 +160,18 @@ js_delete(struct conn *c, const struct delete_request *request, delete_done *don
 void
 js_delete_on_stored(struct jetstream *js, uint64_t id)
 {
-    for (uint32_t i = 0; i < DELETE_JOBS_MAX; i++)
-        if (js->delete_jobs[i] && js->delete_jobs[i]->has_heads && js->delete_jobs[i]->id == id)
-            finish_job(js->delete_jobs[i], ERR_OK);
+    for (uint32_t i = 0; i < DELETE_JOBS_MAX; i++) {
+        struct js_delete_job *j = js->delete_jobs[i];
+        for (uint32_t k = 0; j && k < j->unconfirmed.count; k++) {
+            if (j->unconfirmed.at[k].mark.stream != id)
+                continue;
+            j->unconfirmed.at[k] = j->unconfirmed.at[--j->unconfirmed.count];
+            j->written_at        = js_now(js);
+            if (j->unconfirmed.count == 0)
+                finish_job(j, ERR_OK);
+            return;
+        }
+    }
 }
 
 void

@@ -24,13 +24,52 @@ deletion_merge_ids(const struct delete_request *r, const struct deletions *set,
 }
 
 bool
-deletion_fits(const struct deletions *set, const struct record *r)
+deletion_take_target(struct deletion *d, const struct delete_request *r, uint32_t index)
+{
+    if (index >= (r->targets ? r->targets->count : 1))
+        return false;
+    const struct delete_target  own = {r->filter, r->field, r->since, r->before};
+    const struct delete_target *t   = r->targets ? &r->targets->at[index] : &own;
+
+    d->filter = t->filter;
+    d->field  = t->field;
+    d->since  = t->since;
+    d->before = t->before;
+    return true;
+}
+
+bool
+deletion_rows_add(struct deletion_rows *rows, const struct server *s, struct deletion d)
+{
+    struct buf body = {0};
+    if (rows->count > 0)
+        d.id = entropy_u64() >> 1 | 1;
+    struct record row = deletion_record(&d, arena_take(&rows->texts, DELETION_KEY_BYTES), &body);
+    row.body          = arena_copy(&rows->texts, row.body);
+    row.origin        = server_origin(s);
+    buf_fini(&body);
+    if ((rows->count & (rows->count - 1)) == 0)
+        rows->at = mem_resize(rows->at, (2 * rows->count + 1) * sizeof row);
+    rows->at[rows->count++] = row;
+    rows->bytes += deletion_bytes(&d);
+    return rows->bytes <= READING_REMOVALS_BYTES_MAX;
+}
+
+void
+deletion_rows_fini(struct deletion_rows *rows)
+{
+    mem_free(rows->at);
+    arena_fini(&rows->texts);
+}
+
+bool
+deletion_fits(const struct deletions *set, const struct record *rows, uint32_t count)
 {
     struct buf replaced;
-    if (!set || (set->count < DELETIONS_MAX && blob_bytes(set) < DELETIONS_BYTES_MAX))
+    if (!set || (set->count + count <= DELETIONS_MAX && blob_bytes(set) < DELETIONS_BYTES_MAX))
         return true;
     buf_init(&replaced, 0);
-    struct deletions *grown = deletions_add(set, r, 1, &replaced);
+    struct deletions *grown = deletions_add(set, rows, count, &replaced);
     bool              fits  = grown->count <= set->count;
     blob_drop(grown);
     buf_fini(&replaced);

@@ -47,7 +47,8 @@ choose_time_ns(struct history_export *x, const struct sample *s, struct str fiel
     return *last = ns;
 }
 
-/* `influx -import` and `hearsay import` take the database and the policy from these comments. */
+/* `influx -import` and `hearsay import` take the database and the policy from these comments.
+ * An empty policy is the default, which need not be autogen in InfluxDB. */
 static void
 append_context(struct history_export *x, const struct influx_key *key)
 {
@@ -58,7 +59,8 @@ append_context(struct history_export *x, const struct influx_key *key)
     buf_sayf(&x->to->out, "# CONTEXT-DATABASE:");
     line_write_name(&x->to->out, key->database, "");
     buf_sayf(&x->to->out, "\n# CONTEXT-RETENTION-POLICY:");
-    line_write_name(&x->to->out, key->policy, "");
+    if (!str_eq(key->policy, STR(INFLUX_DEFAULT_POLICY)))
+        line_write_name(&x->to->out, key->policy, "");
     buf_sayf(&x->to->out, "\n");
 }
 

@@ -186,7 +186,7 @@ end_deletion(struct conn *c, enum err err)
     else if (err == ERR_STALE)
         error = http_delete_problem(ERR_REFUSED).detail;
     else if (err == ERR_LIMIT && influx_query_next_change(q->query)->kind == CHANGE_READINGS)
-        error = CORRECTION_TOO_MANY;
+        error = "nothing was deleted, because " CORRECTION_TOO_MANY;
     if (err != ERR_BUSY)
         influx_query_end_change(q->query, error, NULL);
     http_set_timer(c, h, HTTP_TIMER_POLL,
@@ -202,13 +202,11 @@ on_deleted(struct conn *c, const struct delete_result *result)
 static void
 start_deletion(struct conn *c, const struct influx_change *change)
 {
-    struct delete_request request = {.filter = change->filter, .before = DELETION_ANY_TIME};
-    if (change->kind == CHANGE_READINGS) {
-        request.kind      = DELETE_READINGS;
-        request.field     = change->field;
-        request.since.ms  = change->times.from;
-        request.before.ms = change->times.until;
-    }
+    const struct delete_request request = {
+        .filter  = change->targets->at->filter,
+        .kind    = change->kind == CHANGE_READINGS ? DELETE_READINGS : DELETE_EVERYTHING,
+        .targets = change->targets};
+
     enum err e = server_start_deletion(c, &request, on_deleted);
     if (e != ERR_OK)
         end_deletion(c, e);
@@ -217,12 +215,11 @@ start_deletion(struct conn *c, const struct influx_change *change)
 static void
 make_next_change(struct conn *c, struct http_conn *h)
 {
-    struct http_query          *q       = h->call_state;
-    const struct influx_change *change  = influx_query_next_change(q->query);
-    const char                 *warning = NULL;
+    struct http_query          *q      = h->call_state;
+    const struct influx_change *change = influx_query_next_change(q->query);
     if (change && change->kind == CHANGE_DATABASE) {
-        const char *error = databases_create(c, change->database, change->policy, &warning);
-        influx_query_end_change(q->query, error, warning);
+        const char *warning = databases_create(c, change->database, change->policy);
+        influx_query_end_change(q->query, NULL, warning);
         influx_query_set_databases(q->query, databases_list(c, &h->text));
     } else if (change && change->kind == CHANGE_READINGS &&
                http_correction_problem(c).status != 0) {
@@ -238,6 +235,12 @@ make_next_change(struct conn *c, struct http_conn *h)
 
 /* ---- the call ---- */
 
+static bool
+may_read_some(const struct conn *c)
+{
+    return conn_may_subscribe(c, ALL_POINTS) || conn_may_subscribe(c, STR("#"));
+}
+
 /* As in InfluxDB, a missing right refuses the whole request.  Whatever follows a writer's CREATE,
  * each read leaves out the topics that the writer may not read.
  *
@@ -249,7 +252,7 @@ find_refusal(struct conn *c, const struct http_query *q)
     const struct influx_needs needs = influx_query_needs(q->query);
     if (needs.deletes && !conn_has_right(c, RIGHT_ADMIN))
         return http_denied(c, HTTP_NEEDS_ADMIN);
-    if (needs.reads && !conn_may_subscribe(c, ALL_POINTS) && !conn_may_subscribe(c, STR("#")))
+    if (needs.reads && !may_read_some(c))
         return http_denied(c, HTTP_NEEDS_SUBSCRIBE);
     if ((needs.deletes || needs.sets_default) && q->is_only_looking)
         return (struct http_problem){400, "bad_query", "this statement changes data: use POST"};
@@ -375,7 +378,7 @@ begin_query(struct conn *c, struct http_conn *h, const struct http_request *http
     request->topic_rules = server_keep_reading_rules(conn_server(c));
     request->keeps_texts = server_keeps_texts(conn_server(c));
     request->databases   = databases_list(c, &h->text);
-    request->may_create  = databases_may_write_all(c, request->database);
+    request->may_read    = may_read_some(c);
     request->may_write_unread =
         conn_may_publish_some(c, ALL_POINTS) && !conn_may_read_all(c, ALL_POINTS);
     request->room = &q->ticket.room;

@@ -1,4 +1,4 @@
-/* changes.c - turns CREATE, ALTER, DELETE and DROP into the changes that the caller carries out.
+/* changes.c - turns CREATE, ALTER, DELETE and DROP into the change that the caller carries out.
  *
  * A deletion chooses its written series as SHOW SERIES does.  Without a condition on time, it
  * deletes their topics.  With one, it needs removals (core/topics/deletions.h), because only those
@@ -8,13 +8,15 @@
  * Each name in r->list has a struct target. */
 #include "history/influx/run.h"
 
+#include "base/blob.h"
+#include "front/deletions.h"
 #include "front/render.h"
 
-enum { CHANGES_MAX = 4096 }; /* of a statement; each costs a commit */
+enum { CHANGES_MAX = 4096 }; /* of a statement, which one commit stores */
 
 struct target {
-    struct influx_change change;
-    struct span          found; /* the milliseconds of the readings that have to go */
+    struct span times; /* of the removal */
+    struct span found; /* the milliseconds of the readings that have to go */
 };
 
 bool
@@ -30,12 +32,12 @@ find_touched_ms(const struct influx_run *r)
 }
 
 static struct target *
-add_target(struct influx_run *r, enum influx_change_kind kind, struct str owner, struct str text)
+add_target(struct influx_run *r, struct str owner, struct str text)
 {
     struct influx_name *name = names_add(r, &r->list, owner, text);
     if (!name->data)
         *(struct target *)names_attach(r, name, sizeof(struct target)) =
-            (struct target){{kind, {name->owner}, {name->text}, find_touched_ms(r)}, SPAN_NONE};
+            (struct target){find_touched_ms(r), SPAN_NONE};
     if (r->list.count > CHANGES_MAX)
         influx_fail(r,
                     "the statement needs more than %d deletions, so nothing was deleted: choose "
@@ -80,11 +82,11 @@ on_sample(void *run, const struct feed *feed, const struct sample *s,
     for (uint32_t i = 0; i < r->field_count; i++) {
         if (!readings[i])
             continue;
-        struct target *t = add_target(r, CHANGE_READINGS, feed->leg.to, r->field[i]);
+        struct target *t = add_target(r, feed->leg.to, r->field[i]);
         if (ns < r->own_ns.from)
-            t->change.times.from = time_max(t->change.times.from, s->ms + 1);
+            t->times.from = time_max(t->times.from, s->ms + 1);
         else if (ns > r->own_ns.until)
-            t->change.times.until = s->ms;
+            t->times.until = s->ms;
         else
             t->found = span_hull(t->found, span_around(s->ms, 1));
     }
@@ -95,12 +97,12 @@ static void
 on_sum(void *run, const struct feed *feed, const struct series_sum *sum)
 {
     struct influx_run *r = run;
-    struct target     *t = add_target(r, CHANGE_READINGS, feed->leg.to, r->field[sum->field]);
+    struct target     *t = add_target(r, feed->leg.to, r->field[sum->field]);
     if (influx_ns_of(sum->times.from) < r->own_ns.from)
-        t->change.times.from = time_max(t->change.times.from, sum->times.until);
+        t->times.from = time_max(t->times.from, sum->times.until);
     else
         t->found = span_hull(t->found, span_around(sum->times.from, 1));
-    if (!span_includes(t->change.times, sum->times))
+    if (!span_includes(t->times, sum->times))
         influx_warn(r, WARNING_ROWS,
                     "some single readings of this range are gone, so a row of 5 minutes or of an "
                     "hour was deleted whole if it begins in the range, and kept otherwise");
@@ -147,19 +149,48 @@ list_topics(struct influx_run *r)
         render(&filter, STR("/+/"));
         influx_topic_add_name(&filter, s->measurement);
         render(&filter, STR("/#"));
-        add_target(r, CHANGE_TOPICS,
-                   r->condition || filter.n > TOPIC_BYTES_MAX ? s->name : buf_str(&filter),
+        add_target(r, r->condition || filter.n > TOPIC_BYTES_MAX ? s->name : buf_str(&filter),
                    STR(""));
     }
     buf_fini(&filter);
 }
 
+static struct delete_targets *
+make_targets(struct influx_run *r)
+{
+    size_t bytes = r->list.count * sizeof(struct delete_target);
+    for (uint32_t i = 0; i < r->list.count; i++)
+        bytes += r->list.at[i]->owner.n + r->list.at[i]->text.n;
+    struct delete_targets *all  = blob_new(sizeof *all + bytes);
+    uint8_t               *text = (uint8_t *)(all->at + r->list.count);
+    for (uint32_t i = 0; i < r->list.count; i++) {
+        const struct target *t   = r->list.at[i]->data;
+        struct delete_target one = {str_copy(&text, r->list.at[i]->owner),
+                                    .before = DELETION_ANY_TIME};
+        if (changes_have_times(r)) {
+            if (span_is_empty(t->found))
+                continue;
+            if (!span_includes(t->times, t->found))
+                influx_fail(r, "the range divides the points of one millisecond, or a row that has "
+                               "lost single readings, so nothing was deleted: widen the range");
+            one.field     = str_copy(&text, r->list.at[i]->text);
+            one.since.ms  = t->times.from;
+            one.before.ms = t->times.until;
+        }
+        all->at[all->count++] = one;
+    }
+    return all;
+}
+
 void
 changes_list(struct influx_run *r)
 {
+    r->stage  = STAGE_CHANGE;
+    r->change = (struct influx_change){CHANGE_DATABASE, r->statement->database,
+                                       .policy = r->statement->default_policy};
     if (r->statement->kind == STATEMENT_CREATE)
-        add_target(r, CHANGE_DATABASE, r->statement->database, r->statement->default_policy);
-    else if (r->query->request.database.n == 0)
+        return;
+    if (r->query->request.database.n == 0)
         influx_fail(r, "database name required: add the parameter db");
     else if (r->query->shared->is_partial)
         influx_fail(r, "the series have too many fields for a deletion: use 'hearsay delete'");
@@ -168,39 +199,25 @@ changes_list(struct influx_run *r)
                        "delete', with --readings for a range of time");
     else if (!changes_have_times(r))
         list_topics(r);
-    for (uint32_t i = 0; i < r->list.count; i++) {
-        const struct target *t = r->list.at[i]->data;
-        if (!span_is_empty(t->found) && !span_includes(t->change.times, t->found))
-            influx_fail(r, "the range divides the points of one millisecond, or a row that has "
-                           "lost single readings, so nothing was deleted: widen the range");
-    }
-    r->stage = STAGE_CHANGE;
+    r->change.kind    = changes_have_times(r) ? CHANGE_READINGS : CHANGE_TOPICS;
+    r->change.targets = make_targets(r);
+    if (r->change.targets->count == 0)
+        r->stage = STAGE_CHANGED;
 }
 
 const struct influx_change *
 influx_query_next_change(struct influx_query *q)
 {
-    struct influx_run *r = q->run;
-    if (!r || r->stage != STAGE_CHANGE || influx_has_failed(r))
-        return NULL;
-    for (; r->shown_index < r->list.count; r->shown_index++) {
-        const struct target *t = r->list.at[r->shown_index]->data;
-        if (t->change.kind != CHANGE_READINGS || !span_is_empty(t->found))
-            return &t->change;
-    }
-    return NULL;
+    const struct influx_run *r = q->run;
+    return r && r->stage == STAGE_CHANGE && !influx_has_failed(r) ? &r->change : NULL;
 }
 
 void
 influx_query_end_change(struct influx_query *q, const char *error, const char *warning)
 {
-    struct influx_run *r = q->run;
     if (error)
-        influx_fail(r, "%s%s",
-                    r->row_index > 0 ? "only some of the points are deleted; for the others, " : "",
-                    error);
+        influx_fail(q->run, "%s", error);
     if (warning)
-        influx_warn(r, WARNING_POLICY, "%s", warning);
-    r->shown_index++;
-    r->row_index++;
+        influx_warn(q->run, WARNING_POLICY, "%s", warning);
+    q->run->stage = STAGE_CHANGED;
 }

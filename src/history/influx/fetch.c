@@ -137,7 +137,8 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
                              .need = NEEDS_NAMES};
     q.grid                = fetch_grid(r);
     q.probe               = stage == STAGE_PROBE ? r->probe : PROBE_NONE;
-    q.takes_deleted_names = influx_is_deletion(r->statement);
+    q.find_twin           = sources_find_twin;
+    q.twin_ctx            = r;
     fold_connect(r);
     if (stage > STAGE_PLAN)
         (influx_is_deletion(r->statement) ? changes_ask_for_readings : ask_for_readings)(r, &q);
@@ -343,6 +344,7 @@ fetch_advance(struct influx_run *r)
         return meters_plan_read(r) && influx_charge(r, STEPS_A_READ);
     case STAGE_WRITE:
     case STAGE_CHANGE:
+    case STAGE_CHANGED:
         break;
     }
     return false;

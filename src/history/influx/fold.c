@@ -264,7 +264,7 @@ static bool
 judge_bare_row(struct influx_run *r, const struct influx_series *s, const struct series_sum *sum)
 {
     const struct summary *v = &sum->values;
-    if (r->source->query.need == NEEDS_MESSAGES && r->window.from == -FAR_MS)
+    if ((r->source->query.need == NEEDS_MESSAGES || s->twin.n > 0) && r->window.from == -FAR_MS)
         influx_warn(r, WARNING_ROWS,
                     "some single readings of this range are gone, so the rows of 5 minutes or of "
                     "an hour stand for them: the option readings keeps them for longer");

@@ -130,6 +130,7 @@ free_run(struct influx_run *r)
     for (uint32_t i = 0; i < r->call_count; i++)
         stream_clear(&r->stream[i]);
     map_fini(&r->verdicts);
+    blob_drop(r->change.targets);
     if (r->statement->zone.p)
         mem_free(r->zone);
     mem_free((void *)r->shown);

@@ -8,7 +8,7 @@
  *     2. It runs the read of influx_query_next_read(), with influx_query_visit() as its visitor.
  *
  * A long answer comes in pieces.  If one is ready after step 1, the caller sends it, and repeats
- * that step.  It does the same after it has carried out the changes that step 1 has asked for.
+ * that step.  It does the same after it has carried out the change that step 1 has asked for.
  *
  * The work includes the parsing, so all of it can happen off the loop's thread. */
 #ifndef FRONT_INFLUX_QUERY_H
@@ -32,25 +32,20 @@ struct influx_request {
     struct reading_rules *topic_rules;      /* the same as `rules`, but never NULL */
     struct query_room    *room;             /* has to outlive the query */
     struct str            policy;           /* for the sources that name none; may be empty */
-    bool                  may_create;       /* the client may write all of `database` */
+    bool                  may_read;         /* the client may read some topic */
     bool                  may_write_unread; /* it may write points, and may not read all */
 };
 
 enum influx_change_kind {
     CHANGE_DATABASE, /* creates a database, and sets its default policy unless that is empty */
-    CHANGE_TOPICS,   /* deletes everything that the filter matches */
-    CHANGE_READINGS, /* removes the readings of one topic and field within the times */
+    CHANGE_TOPICS,   /* deletes everything that the filters of the targets match */
+    CHANGE_READINGS, /* removes the readings of the targets */
 };
 
 struct influx_change {
     enum influx_change_kind kind;
-    union {
-        struct str database, filter;
-    };
-    union {
-        struct str policy, field;
-    };
-    struct span times;
+    struct str              database, policy;
+    struct delete_targets  *targets; /* of front/deletions.h */
 };
 
 /* The things that a request does, besides listing or creating databases and policies. */

@@ -16,7 +16,7 @@
  *     meters.c      fills the cells of increase() and average(), with reads of their own
  *     stream.c      computes the results of a call for one group
  *     table.c       joins the streams; show.c makes lists instead; answer.c writes the JSON
- *     changes.c     lists the changes of a statement that creates or deletes
+ *     changes.c     describes the change of a statement that creates or deletes
  *
  * A subquery is a run of its own, whose table goes into the fold of its parent.  After
  * influx_fail(), the functions may go on, but their results are not used. */
@@ -170,6 +170,7 @@ enum influx_input { INPUT_WRITTEN, INPUT_MQTT, INPUT_SUBQUERY };
 struct influx_series {
     enum influx_input  input;
     struct str         name; /* orders readings of the same time */
+    struct str         twin; /* the same series under the other name of the default policy */
     struct str         database, policy, measurement;
     struct influx_tag *tag; /* sorted by their keys */
     uint32_t           tag_count;
@@ -262,7 +263,8 @@ enum influx_stage {
     STAGE_READ,          /* once for each input and reach */
     STAGE_METERS,        /* the reads of increase() and average() */
     STAGE_WRITE,
-    STAGE_CHANGE, /* the caller carries out the changes */
+    STAGE_CHANGE, /* the caller carries out the change */
+    STAGE_CHANGED,
 };
 
 /* How many of the sources' series STAGE_WRITTEN_NAMES lists (sources.c). */
@@ -300,7 +302,7 @@ struct influx_run {
     struct influx_names measurements; /* the written ones, by database */
     struct influx_names fields, keys; /* of all sources; only SHOW has owners: measurements */
     struct str          filter[INPUT_SUBQUERY]; /* p is NULL if the input is not read */
-    bool                has_consumer, has_topic_sources;
+    bool                has_consumer, has_topic_sources, has_twins;
     bool                has_mqtt_topic; /* a topic has matched FROM */
     struct map          verdicts;       /* on topics and on patterns */
     /* The series whose fields are being listed, and the series under whose name they are kept. */
@@ -363,6 +365,9 @@ struct influx_run {
     struct influx_names   row_texts;
     struct arena          selected_rows; /* that the settled results point to */
     size_t                row_bytes, settled_bytes, stream_bytes;
+
+    /* changes.c */
+    struct influx_change change; /* owns its targets */
 
     /* table.c and show.c */
     struct influx_names   list, candidates;
@@ -464,6 +469,8 @@ void sources_choose(struct influx_run *r);
 void sources_collect_names(struct influx_run *r);
 /* Narrows the reads to the series that the resolved condition allows. */
 void sources_narrow(struct influx_run *r);
+/* Is the find_twin() of a read, after sources_narrow(). */
+struct str sources_find_twin(const void *run, struct str topic);
 /* These three concern the input that is being read. */
 bool sources_want_topic(struct influx_run *r, struct str topic);
 void sources_note_name(void *run, struct str topic, struct str path, unsigned kinds);
@@ -667,7 +674,7 @@ void changes_check_condition(struct influx_run *r, const struct influx_node *n, 
 bool changes_have_times(const struct influx_run *r);
 /* Completes the query and r->fold for the read of a deletion with times. */
 void changes_ask_for_readings(struct influx_run *r, struct series_query *q);
-/* Moves on from STAGE_WRITE to STAGE_CHANGE. */
+/* Moves on from STAGE_WRITE to STAGE_CHANGE, or beyond it if nothing matches. */
 void changes_list(struct influx_run *r);
 
 /* ---- answer.c ---- */

@@ -102,8 +102,7 @@ add_items(struct influx_run *r, enum influx_input input, const struct influx_nam
             add_tags(r, s, measurements[i]);
 }
 
-/* Any name of a database works, but the shell's `use` only takes one that is listed.  A writer such
- * as Varken sets its default policy only if its database is not listed. */
+/* Any name of a database works, but the shell's `use` only takes one that is listed. */
 static void
 add_defaults(struct influx_run *r)
 {
@@ -111,7 +110,7 @@ add_defaults(struct influx_run *r)
     if (r->statement->kind == STATEMENT_DATABASES) {
         names_add(r, &r->list, STR(""), STR("hearsay"));
         names_add(r, &r->list, STR(""), STR("telegraf"));
-        if (request->database.n > 0 && !request->may_create)
+        if (request->database.n > 0 && request->may_read)
             names_add(r, &r->list, STR(""), request->database);
         for (struct str rest = request->databases; rest.n > 0; str_take_until(&rest, '\0'))
             names_add(r, &r->list, STR(""), str_take_until(&rest, '\0'));

@@ -499,6 +499,37 @@ sources_collect_names(struct influx_run *r)
         collect_names_of_subquery(r, r->child[i]);
 }
 
+static void
+pair_with_twin(struct influx_run *r, struct influx_series *s)
+{
+    uint8_t           room[TOPIC_BYTES_MAX];
+    struct influx_key key;
+    struct buf        topic = {0};
+    if (sources_default_policy(r, s->database).n == 0 || !influx_topic_parse(s->name, room, &key) ||
+        str_eq(key.policy, s->policy))
+        return;
+    key.policy = s->policy;
+    (void)influx_topic_build(&topic, &key);
+    const struct influx_name *other =
+        names_find(&r->series[INPUT_WRITTEN], buf_str(&topic), STR(""));
+    buf_fini(&topic);
+    if (!other)
+        return;
+    ((struct influx_series *)other->data)->twin = s->name;
+
+    s->twin      = other->owner;
+    r->has_twins = true;
+}
+
+struct str
+sources_find_twin(const void *run, struct str topic)
+{
+    const struct influx_run  *r = run;
+    const struct influx_name *name =
+        r->has_twins ? names_find(&r->series[INPUT_WRITTEN], topic, STR("")) : NULL;
+    return name && name->data ? ((const struct influx_series *)name->data)->twin : STR("");
+}
+
 void
 sources_narrow(struct influx_run *r)
 {
@@ -509,6 +540,8 @@ sources_narrow(struct influx_run *r)
         s->is_chosen            = s->is_chosen && condition_allows(r, s);
         only                    = s->is_chosen ? s->name : only;
         count += s->is_chosen;
+        if (s->is_chosen && r->statement->kind == STATEMENT_SELECT)
+            pair_with_twin(r, s);
     }
     if (count <= 1)
         r->filter[INPUT_WRITTEN] = only;

@@ -25,7 +25,7 @@ struct held_topic {
 /* A zeroed struct holds nothing. */
 struct held {
     struct map          by_name;
-    struct held_topic  *first;
+    struct held_topic  *first, *unfed; /* the fold still lacks the list from `unfed` on */
     struct arena        loose, lasting;
     size_t              loose_bytes, lasting_bytes;
     struct block_coder *coder;

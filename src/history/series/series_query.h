@@ -71,7 +71,11 @@ struct series_query {
     bool                  shows_ns;     /* with NEEDS_LAST: the fold needs summary.last_ns */
     bool                  is_backward;  /* the newest readings should come first */
     enum log_probe        probe;
-    bool takes_deleted_names; /* with NEEDS_NAMES: too many names are better than too few */
+
+    /* Returns the other written topic that forms one series with this one, or an empty text.  The
+     * function may be NULL. */
+    struct str (*find_twin)(const void *ctx, struct str topic);
+    const void *twin_ctx;
 };
 
 /* Returns the milliseconds whose readings the fold takes. */

@@ -11,6 +11,8 @@
 
 #include <stdio.h>
 
+#define UNCHANGED "the default retention policy is not changed, because "
+
 enum { DEFAULTS_MAX = 256 }; /* each query goes through all of them */
 
 /* The topic of a point has at least a policy and a measurement. */
@@ -31,12 +33,6 @@ is_visible(const struct conn *c, struct str database)
 {
     return database.n > 0 && (has_right(c, conn_may_subscribe, database) ||
                               has_right(c, conn_may_publish_some, database));
-}
-
-bool
-databases_may_write_all(const struct conn *c, struct str database)
-{
-    return has_right(c, conn_may_publish_all, database);
 }
 
 struct str
@@ -63,10 +59,10 @@ can_keep_name(struct str name)
     return name.n > 0 && name.n < CREATED_NAME_BYTES && str_index(name, 0) == name.n;
 }
 
-/* Writers repeat the statement at each start, so one that changes nothing needs no right.  Version
- * 0.4.0 lets them start with a warning, and so does this broker beside such a member. */
+/* Writers repeat the statement at each start, and an error would stop one that works with 0.4.0.
+ * So each refusal is a warning. */
 static const char *
-set_default_policy(struct conn *c, struct str database, struct str policy, const char **warning)
+set_default_policy(struct conn *c, struct str database, struct str policy)
 {
     struct server *s      = c->server;
     struct str     old    = sections_get(s, SECTION_POLICY, hash64(database));
@@ -76,21 +72,19 @@ set_default_policy(struct conn *c, struct str database, struct str policy, const
     if (str_eq(policy, is_new ? STR(INFLUX_DEFAULT_POLICY) : str_take_until(&old, '\0')))
         return NULL;
     if (!can_keep_name(database) || !can_keep_name(policy))
-        return "the names of a default policy and of its database may have 127 bytes: shorten them";
-    if (!databases_may_write_all(c, database))
-        return "a default policy needs the right to write the whole database: an administrator "
-               "allows that with: hearsay user set NAME --publish '$influx/DATABASE/#'";
+        return UNCHANGED "its name and that of the database may have 127 bytes: shorten them";
+    if (!has_right(c, conn_may_publish_all, database))
+        return UNCHANGED "setting it needs the right to write the whole database: an administrator "
+                         "allows that with: hearsay user set NAME --publish '$influx/DATABASE/#'";
     LIST_EACH(node, &s->sections->records[SECTION_POLICY])
     {
         count++;
     }
     if (is_new && count >= DEFAULTS_MAX)
-        return "256 databases have had a default policy, which is the limit: use autogen";
-    if (is_new && server_find_older_member(s, RELEASE_0_5_0)) {
-        *warning = "the default retention policy stays autogen, because a member may run 0.4.0 or "
-                   "older: upgrade and start all brokers, and repeat the statement";
-        return NULL;
-    }
+        return UNCHANGED "256 databases have had one, which is the limit: use autogen";
+    if (is_new && server_find_older_member(s, RELEASE_0_5_0))
+        return UNCHANGED "a member may run 0.4.0 or older: upgrade and start all brokers, and "
+                         "repeat the statement";
     buf_sayf(&body, "%.*s%c%.*s%c", STR_ARG(database), 0, STR_ARG(policy), 0);
     sections_put(s, SECTION_POLICY, hash64(database), buf_str(&body), true);
     (void)sections_flush(s);
@@ -99,7 +93,7 @@ set_default_policy(struct conn *c, struct str database, struct str policy, const
 }
 
 const char *
-databases_create(struct conn *c, struct str database, struct str policy, const char **warning)
+databases_create(struct conn *c, struct str database, struct str policy)
 {
     struct created_databases *all    = &c->server->history->created_databases;
     bool                      is_new = can_keep_name(database);
@@ -108,5 +102,5 @@ databases_create(struct conn *c, struct str database, struct str policy, const c
     if (is_new && has_right(c, conn_may_publish_some, database))
         snprintf(all->name[all->next++ % CREATED_DATABASES_MAX], CREATED_NAME_BYTES, "%.*s",
                  STR_ARG(database));
-    return policy.n > 0 ? set_default_policy(c, database, policy, warning) : NULL;
+    return policy.n > 0 ? set_default_policy(c, database, policy) : NULL;
 }

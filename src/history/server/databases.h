@@ -19,13 +19,11 @@ struct created_databases {
     uint32_t next;                                            /* the one to replace */
 };
 
-/* Notes the database, and makes `policy` its default unless that is empty.  Returns NULL or a
- * static error, and may set *warning to a static text. */
-const char *databases_create(struct conn *c, struct str database, struct str policy,
-                             const char **warning);
+/* Notes the database, and makes `policy` its default unless that is empty.  Returns NULL, or a
+ * static warning if the default stays as it was. */
+const char *databases_create(struct conn *c, struct str database, struct str policy);
 /* Fills `out` with the databases that the client may read or write, in the form of the records. The
  * first entry for a database counts, and its policy may be empty. */
 struct str databases_list(struct conn *c, struct buf *out);
-bool       databases_may_write_all(const struct conn *c, struct str database);
 
 #endif

@@ -13,7 +13,7 @@
 #include "history/server/statistics.h"
 #include "history/server/undo.h"
 #include "history/store/footprint.h"
-#include "io/entropy.h"
+#include "server/deletion_request.h"
 
 #define UNREADABLE "{\"problem\":\"its statistics cannot be read now; see 'hearsay status'\"}"
 
@@ -195,26 +195,24 @@ store_removals(struct delete_job *j, const struct record *rows, uint32_t count)
 static void
 make_removals(struct delete_job *j, struct deletion d)
 {
-    const struct delete_request *r                      = &j->request;
-    struct series_part           part[REMOVALS_AT_ONCE] = {
-                  {{r->filter, r->field}, {r->since.ms, r->before.ms}}};
-    struct record rows[REMOVALS_AT_ONCE];
-    struct buf    body[REMOVALS_AT_ONCE] = {0};
-    char          key[REMOVALS_AT_ONCE][DELETION_KEY_BYTES];
-    uint32_t      count = renames_find_parts(server_renames(j->server), part, REMOVALS_AT_ONCE);
-    d.mark_count        = r->is_dry_run ? 1 : d.mark_count;
-    for (uint32_t i = 0; i < count; i++) {
-        d.id           = i == 0 ? j->id : entropy_u64() >> 1 | 1;
-        d.filter       = part[i].name.topic;
-        d.field        = part[i].name.field;
-        d.since.ms     = part[i].times.from;
-        d.before.ms    = part[i].times.until;
-        rows[i]        = deletion_record(&d, key[i], &body[i]);
-        rows[i].origin = server_origin(j->server);
+    struct deletion_rows rows = {0};
+    bool                 fits = true;
+    d.mark_count              = j->request.is_dry_run ? 1 : d.mark_count;
+    for (uint32_t index = 0; fits && deletion_take_target(&d, &j->request, index); index++) {
+        struct series_part part[REMOVALS_AT_ONCE] = {
+            {{d.filter, d.field}, {d.since.ms, d.before.ms}}};
+        uint32_t count = renames_find_parts(server_renames(j->server), part, REMOVALS_AT_ONCE);
+        fits           = count > 0;
+        for (uint32_t i = 0; fits && i < count; i++) {
+            d.filter    = part[i].name.topic;
+            d.field     = part[i].name.field;
+            d.since.ms  = part[i].times.from;
+            d.before.ms = part[i].times.until;
+            fits        = deletion_rows_add(&rows, j->server, d);
+        }
     }
-    store_removals(j, rows, count);
-    for (uint32_t i = 0; i < count; i++)
-        buf_fini(&body[i]);
+    store_removals(j, rows.at, fits ? rows.count : 0);
+    deletion_rows_fini(&rows);
 }
 
 const struct layer_deletions history_deletions = {

@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "history/store/newest.h"
-#include "core/topics/deletions.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
@@ -217,12 +216,14 @@ choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed
     buf_append(&q->feeds, (struct str){(const uint8_t *)&chosen, sizeof chosen});
 }
 
-/* A removal of readings leaves the messages, so the names of their fields are no secret. */
+/* During a repair, the log supplies the names.  But written points need not have messages, and a
+ * query finds them only by their names, so those stay listed unless the whole topic is deleted. */
 static bool
-may_have_deleted_names(const struct statistics *st, const struct kept_topic *t)
+may_have_deleted_names(const struct kept_topic *t)
 {
-    return repair_is_due_for(&t->messages, SPAN_ALL) ||
-           (repair_is_due(t, SPAN_ALL) && deletions_concern(st->settings.deletions, t->name));
+    return influx_topic_has_prefix(t->name)
+               ? repair_is_due_for(&t->messages, (struct span){FAR_MS - 1, FAR_MS})
+               : repair_is_due(t, SPAN_ALL);
 }
 
 static void
@@ -235,11 +236,10 @@ choose_topic(struct statistics_query *q, int64_t id)
     if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
         (s->allows && !s->allows(s->allows_ctx, t->name)) ||
         (t->is_partial && lacks_a_field(q, t)) ||
-        (s->query.need == NEEDS_NAMES && !s->query.takes_deleted_names &&
-         may_have_deleted_names(q->part.st, t)))
+        (s->query.need == NEEDS_NAMES && may_have_deleted_names(t)))
         return;
     struct claim            *claim = planner_claim(&s->planner, t->name, id);
-    const struct held_topic *held  = held_find(&s->held, t->name);
+    const struct held_topic *held  = held_find(&s->held, source_series_name(s, t->name));
     claim->kept_from_ms            = trim_kept_from(q->part.st, t, t->name);
     leave_to_log(&s->planner, &q->part.st->state, claim->kept_from_ms, t->rule.keep_ms);
     s->planner.has_all_topics |= !s->renames && str_eq(s->query.filter, t->name);
@@ -437,7 +437,9 @@ statistics_query_continue(struct statistics_query *q, struct statistics *st)
     for (uint64_t end = q->part.work + SLICE_WORK;
          q->part.work < end && !statistics_query_is_done(q) && st->error == ERR_OK;
          q->part.work++) {
-        if (q->next == q->count)
+        if (q->next == q->count && q->source->joined.unfed)
+            q->part.work += ROW_WORK * source_feed_joined(q->source);
+        else if (q->next == q->count)
             begin_period(q);
         else if (q->phase == QUERY_CHOOSING)
             choose_topic(q, ((const int64_t *)(void *)q->ids.p)[q->next++]);

@@ -137,8 +137,8 @@ choose_source(struct query_part *p, struct figures_column *c, struct span times,
         h->row.values.count > 0 &&
         (!h->has_figures || !courses_fit(p->source->fold->courses, course_hour_times(&h->row)) ||
          h->row.stale_ms != figures_stale_ms(c->course->stale_after_ms));
-    h->needs_readings |=
-        times.until > leg.until || (p->scan.held && span_meets(p->scan.held->uncounted, times));
+    h->needs_readings |= p->twin || times.until > leg.until ||
+                         (p->scan.held && span_meets(p->scan.held->uncounted, times));
 }
 
 /* Rows of 5 minutes say more than their hour, if they are complete. */
@@ -222,6 +222,8 @@ wants_field(const void *part, struct str path)
 static void
 add_sample(struct query_part *p, const struct sample *s)
 {
+    if (p->twin)
+        source_join(p->source, p->claim->topic, s, 1);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct reading  *r = &s->reading[i];
         struct figures_column *c = find_column(p, r->field);
@@ -231,7 +233,7 @@ add_sample(struct query_part *p, const struct sample *s)
         if (!c->hour[c->next].needs_readings)
             continue;
         c->number_count += reading_is_number(r);
-        if (span_has(p->feed->leg.times, s->ms))
+        if (!p->twin && span_has(p->feed->leg.times, s->ms))
             course_add_reading(p->source->fold->courses, &c->found, s->ms,
                                reading_is_number(r) ? reading_number(r) : NAN);
         p->work += 2;
@@ -255,7 +257,8 @@ find_scanned_times(const struct query_part *p, int64_t from_ms)
 bool
 query_figures_begin(struct query_part *p, struct kept_topic *t)
 {
-    uint32_t count = 0;
+    const struct str name  = source_series_name(p->source, p->feed->leg.to);
+    uint32_t         count = 0;
     for (const struct kept_series *s = t->messages.next; s; s = s->next)
         count += feed_find_field(p->feed, s->field) != SERIES_NO_FIELD;
     p->figures = mem_new(sizeof *p->figures + count * sizeof *p->figures->column);
@@ -266,7 +269,7 @@ query_figures_begin(struct query_part *p, struct kept_topic *t)
         struct figures_column *c = &p->figures->column[p->figures->count++];
         c->id                    = s->id;
         c->series                = s;
-        c->course                = courses_open(p->source->fold->courses, p->feed->leg.to, field);
+        c->course                = courses_open(p->source->fold->courses, name, field);
         c->effect                = feed_find_effect(p->feed, s->field);
         c->course->has_start     = true;
         c->found.stale_after_ms  = c->course->stale_after_ms;

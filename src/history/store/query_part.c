@@ -137,11 +137,13 @@ are_steps_useful(struct query_part *p, struct span hour, const struct summary *v
     return true;
 }
 
+/* Only a deletion of messages can take readings beyond its mark. */
 bool
 query_part_has_valid_rows(const struct kept_series *s, struct span hour)
 {
-    return s->topic->field_count > 0 &&
-           !repair_is_due_for(s, (struct span){hour.from - READING_AHEAD_MS, hour.until});
+    return s->topic->field_count > 0 && !repair_is_due_for(s, hour) &&
+           !repair_is_due_for(&s->topic->messages,
+                              (struct span){hour.from - READING_AHEAD_MS, hour.until});
 }
 
 /* An open hour has a row only if some clock was ahead, and that row counts only without steps. */
@@ -195,10 +197,29 @@ read_shape(struct query_part *p, const struct part_column *c, struct series_sum 
     p->work += STATEMENT_WORK;
 }
 
+/* Bare rows cannot be joined.  If the twins have the same last reading in an hour, they have got
+ * the same writes, and only the twin with more readings counts. */
+static bool
+yields_to_twin(struct query_part *p, const struct kept_series *own, int64_t hour)
+{
+    const struct kept_topic *t     = catalog_topic_by_id(p->st, p->twin->id);
+    struct kept_series      *other = t ? catalog_series(p->st, t, own->field) : NULL;
+    if (!other || !query_part_has_valid_rows(other, row_span(HOURS, hour)))
+        return false;
+    rows_flush_series(p->st, other);
+    const struct summary a = rows_get(p->st, HOURS, own, hour),
+                         b = rows_get(p->st, HOURS, other, hour);
+    p->work += 2 * STATEMENT_WORK;
+    return b.count > 0 && a.last_ms == b.last_ms &&
+           (a.count != b.count ? a.count < b.count : str_compare(t->name, p->claim->topic) < 0);
+}
+
 static void
 feed_bare_row(struct query_part *p, const struct part_column *c, const struct split_row *row)
 {
     struct series_sum sum = {SUM_BARE, c->field, row->times, row->values, {0}};
+    if (p->twin && c->series && yields_to_twin(p, c->series, time_index(row->times.from, HOUR_MS)))
+        return;
     if (p->mode != PART_SUMS && row->times.until - row->times.from == HOUR_MS)
         read_shape(p, c, &sum);
     if (!feed_has_time(p->feed, row->times.from, 0) ||
@@ -340,7 +361,10 @@ read_window(struct query_part *p, const struct kept_topic *t, const struct sampl
     p->work += WINDOW_WORK + list->count;
     if (p->mode != PART_SAMPLES)
         return;
-    feed_samples(p->feed, list->at, (size_t)(kept - list->at));
+    if (p->twin)
+        source_join(p->source, t->name, list->at, (size_t)(kept - list->at));
+    else
+        feed_samples(p->feed, list->at, (size_t)(kept - list->at));
     p->work += list->count * (ROW_WORK + p->feed->query->field_count);
 }
 
@@ -406,6 +430,23 @@ add_column(struct query_part *p, struct kept_series *s)
     read_rows(p, c);
 }
 
+/* Returns the claim of the topic's twin, if that may have samples in the period. */
+static const struct claim *
+find_active_twin(const struct query_part *p)
+{
+    const struct claim *twin =
+        planner_find_claim(&p->source->planner, source_find_twin(p->source, p->claim->topic));
+    struct kept_topic *t = twin ? catalog_topic_by_id(p->st, twin->id) : NULL;
+    if (!t)
+        return NULL;
+    bool is_active = p->scan.held && span_meets(p->scan.held->times, p->period);
+    SERIES_EACH (s, t)
+        is_active |= span_meets(series_days(s), p->period);
+    KINDS_EACH (k, t)
+        is_active |= span_meets(k->days, p->period);
+    return is_active ? twin : NULL;
+}
+
 void
 query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim,
                  struct kept_topic *t, struct span period)
@@ -419,19 +460,19 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
         ids_unite(&p->seen, &p->st->seen);
     }
     claim->samples_until_ms = t->samples_until_ms != 0 ? t->samples_until_ms : FAR_MS;
+    p->scan.held            = held_find(&p->source->held, source_series_name(p->source, t->name));
     if (f->fold->find_needed_ns) {
         const struct span ns = f->fold->find_needed_ns(f->fold->ctx, f->leg.to);
 
         period = span_common(
             period, (struct span){time_index(ns.from, MS_NS), time_index(ns.until, MS_NS) + 1});
-        if (span_is_empty(period) ||
-            (t->has_newest && t->newest_ns < ns.from && !held_find(&p->source->held, t->name)))
+        if (span_is_empty(period) || (t->has_newest && t->newest_ns < ns.from && !p->scan.held))
             return;
     }
-    p->feed      = f;
-    p->claim     = claim;
-    p->period    = period;
-    p->scan.held = held_find(&p->source->held, t->name);
+    p->feed   = f;
+    p->claim  = claim;
+    p->period = period;
+    p->twin   = find_active_twin(p);
     if (f->query->need == NEEDS_FIGURES) {
         if (!query_figures_begin(p, t))
             end_part(p);
@@ -444,7 +485,7 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
     if (needs_kinds && span_meets(planner->gaps, period) &&
         blocks_next_day(p->st, t, SPAN_ALL) >= time_index(period.from, DAY_MS))
         planner_note_missing(planner, claim, span_common(period, feed_times(f)));
-    bool rows_suffice = f->query->need != NEEDS_MESSAGES && !needs_kinds &&
+    bool rows_suffice = f->query->need != NEEDS_MESSAGES && !needs_kinds && !p->twin &&
                         !(p->scan.held && span_meets(p->scan.held->uncounted, period));
     p->mode   = rows_suffice ? PART_SUMS : PART_SAMPLES;
     p->column = mem_new((t->field_count + 1) * sizeof *p->column);

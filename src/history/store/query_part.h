@@ -32,6 +32,7 @@ struct query_part {
     uint64_t            work; /* of all parts so far */
     size_t              piece_bytes;
     struct claim       *claim; /* NULL between two parts */
+    const struct claim *twin;  /* NULL unless the samples are joined with its own (source.h) */
     const struct feed  *feed;
     struct part_column *column;
     uint32_t            column_count;

@@ -14,7 +14,7 @@ add_sample(void *figures, const struct feed *feed, const struct sample *s,
            const struct reading *const *readings)
 {
     struct series_figures *f     = figures;
-    const struct str       topic = feed->leg.to;
+    const struct str       topic = source_series_name(f->source, feed->leg.to);
     if (f->probe != PROBE_NONE && (s->is_point || !series_figures_wants_topic(f, topic)))
         return;
     for (uint32_t i = 0; i < f->query.field_count; i++) {

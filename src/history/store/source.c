@@ -33,6 +33,7 @@ source_free(struct source *s)
     planner_reset(&s->planner);
     decoder_fini(&s->decoder);
     held_fini(&s->held);
+    held_fini(&s->joined);
     scan_fini(s->scan);
     mem_free(s->scan);
     mem_free(s);
@@ -42,17 +43,79 @@ void
 source_take_room(struct source *s, size_t bytes)
 {
     bytes += s->fold->courses ? courses_bytes(s->fold->courses) : 0;
+    bytes += s->joined.loose_bytes + s->joined.lasting_bytes;
     s->fold->source_bytes =
         bytes + s->planner.claims.count * CLAIM_BYTES + s->held.loose_bytes + s->held.lasting_bytes;
     series_fold_take_room(s->fold);
 }
 
+static void
+clear_joined(struct source *s)
+{
+    held_fini(&s->joined);
+    s->joined          = (struct held){0};
+    s->scan->has_begun = false;
+}
+
 void
 source_restart(struct source *s)
 {
+    clear_joined(s);
     planner_reset(&s->planner);
     if (s->fold->on_clear)
         s->fold->on_clear(s->fold->ctx);
+}
+
+/* ---- twins ---- */
+
+/* The readings of a renamed topic may belong to another series, or have another unit. */
+struct str
+source_find_twin(const struct source *s, struct str topic)
+{
+    const struct str twin =
+        s->query.find_twin ? s->query.find_twin(s->query.twin_ctx, topic) : STR("");
+    return twin.n == 0 || source_feeds(s, topic).renames || source_feeds(s, twin).renames ? STR("")
+                                                                                          : twin;
+}
+
+struct str
+source_series_name(const struct source *s, struct str topic)
+{
+    const struct str twin = source_find_twin(s, topic);
+    return twin.n > 0 && str_compare(twin, topic) < 0 ? twin : topic;
+}
+
+/* Returns the times that the statistics answer for, and in which the fold may have got samples. */
+static struct span
+find_claimed_times(const struct source *s, struct str topic, const struct claim *own)
+{
+    const struct str    twin    = source_find_twin(s, topic);
+    const struct claim *claim[] = {own, twin.n > 0 ? planner_find_claim(&s->planner, twin) : NULL};
+    struct span         times   = {FAR_MS, -FAR_MS};
+    for (int i = 0; i < 2; i++)
+        if (claim[i])
+            times = (struct span){time_min(times.from, claim[i]->kept_from_ms),
+                                  time_max(times.until, claim[i]->samples_until_ms)};
+    return times;
+}
+
+static struct held_topic *
+keep_sample(struct source *s, struct held *h, struct str topic, const struct sample *sample)
+{
+    const struct query_room *room = s->fold->room;
+    struct held_topic       *t    = held_add(h, source_series_name(s, topic), sample);
+    if (h->loose_bytes > LOOSE_BYTES_MAX ||
+        (room && h->loose_bytes > room->pool->bytes / LOOSE_SHARES))
+        held_pack(h);
+    h->unfed = h->first;
+    return t;
+}
+
+void
+source_join(struct source *s, struct str topic, const struct sample *samples, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        keep_sample(s, &s->joined, topic, &samples[i]);
 }
 
 /* ---- messages ---- */
@@ -97,14 +160,9 @@ static void
 hold_sample(struct source *s, struct str topic, const struct sample *sample,
             enum sample_verdict verdict, uint64_t lsn)
 {
-    const struct query_room *room = s->fold->room;
-    struct held_topic       *t    = held_add(&s->held, topic, sample);
+    struct held_topic *t = keep_sample(s, &s->held, topic, sample);
     if (verdict == SAMPLE_UNCOUNTED)
         t->uncounted = span_hull(t->uncounted, span_around(sample->ms, 1));
-    if (s->held.loose_bytes > LOOSE_BYTES_MAX ||
-        (room && s->held.loose_bytes > room->pool->bytes / LOOSE_SHARES))
-        held_pack(&s->held);
-    s->unfed    = s->held.first;
     s->held_lsn = lsn > s->held_lsn ? lsn : s->held_lsn;
     source_take_room(s, 0);
 }
@@ -113,19 +171,22 @@ hold_sample(struct source *s, struct str topic, const struct sample *sample,
 static bool
 route_sample(struct source *s, struct feed *f, const struct entry *e, struct sample *sample)
 {
-    const struct str          topic      = f->leg.from;
-    const struct claim       *claim      = planner_find_claim(&s->planner, topic);
-    const enum sample_verdict verdict    = planner_judge(&s->planner, claim, e, sample->ms);
-    const bool                is_written = influx_topic_has_prefix(topic);
+    const struct str    topic      = f->leg.from;
+    const struct claim *claim      = planner_find_claim(&s->planner, topic);
+    enum sample_verdict verdict    = planner_judge(&s->planner, claim, e, sample->ms);
+    const bool          is_written = influx_topic_has_prefix(topic);
     if (verdict == SAMPLE_GIVEN ||
         (verdict != SAMPLE_MISSING && !span_has(series_query_times(&s->query), sample->ms)))
         return true;
     if (s->deletions)
         sample_drop_removed(sample, topic, s->deletions);
+    const struct span claimed = find_claimed_times(s, topic, claim);
+    if (verdict == SAMPLE_UNKEPT && sample->ms >= claimed.from) /* by the twin */
+        verdict = SAMPLE_UNCOUNTED;
     if (verdict == SAMPLE_MISSING || (verdict == SAMPLE_UNCOUNTED && is_written)) {
         if (s->round == ROUND_SECOND)
             return e->lsn <= s->held_lsn;
-        if (verdict == SAMPLE_MISSING || sample->ms < claim->samples_until_ms)
+        if (verdict == SAMPLE_MISSING || sample->ms < claimed.until)
             s->round = ROUND_FIRST;
         hold_sample(s, topic, sample, verdict, e->lsn);
     } else if (is_written || span_has(s->planner.dropped, sample->ms)) {
@@ -239,18 +300,20 @@ source_begin_second_round(struct source *s)
     return true;
 }
 
-bool
-source_finish(struct source *s)
+/* With `is_merged`, the statistics have fed the samples of the times that they answer for. */
+static size_t
+feed_held(struct source *s, struct held *h, bool is_merged)
 {
-    for (size_t work = 0; s->unfed && !s->fold->is_stopped && work < FED_AT_ONCE; work++) {
-        struct held_topic  *t    = s->unfed;
-        struct samples     *list = &t->loose;
-        const struct claim *merged =
-            s->round == ROUND_SECOND ? planner_find_claim(&s->planner, t->name) : NULL;
+    size_t work = 0;
+    for (; h->unfed && !s->fold->is_stopped && work < FED_AT_ONCE; work++) {
+        struct held_topic *t    = h->unfed;
+        struct samples    *list = &t->loose;
         if (t->blocks.n > 0) {
+            const struct span claimed =
+                find_claimed_times(s, t->name, planner_find_claim(&s->planner, t->name));
             if (list->count > 0)
-                held_pack(&s->held);
-            s->scan->times     = (struct span){-FAR_MS, merged ? merged->kept_from_ms : FAR_MS};
+                held_pack(h);
+            s->scan->times     = (struct span){-FAR_MS, is_merged ? claimed.from : FAR_MS};
             s->scan->held      = t;
             s->scan->has_begun = scan_next(NULL, NULL, s->scan);
             list               = &s->scan->samples;
@@ -261,7 +324,23 @@ source_finish(struct source *s)
         for (struct feed f = source_feeds(s, t->name); list->count > 0 && feed_next(&f, t->times);)
             feed_samples(&f, list->at, list->count);
         work += list->count;
-        s->unfed = s->scan->has_begun ? t : t->next;
+        h->unfed = s->scan->has_begun ? t : t->next;
     }
-    return !s->unfed || s->fold->is_stopped;
+    return work;
+}
+
+size_t
+source_feed_joined(struct source *s)
+{
+    const size_t work = feed_held(s, &s->joined, false);
+    if (!s->joined.unfed)
+        clear_joined(s);
+    return work;
+}
+
+bool
+source_finish(struct source *s)
+{
+    feed_held(s, &s->held, s->round == ROUND_SECOND);
+    return !s->held.unfed || s->fold->is_stopped;
 }

@@ -12,6 +12,10 @@
  * are a set, so each reading counts once, wherever it comes from.  A third round might not be the
  * last, so the second ends before the first new point that it lacks, and so does its cursor.
  *
+ * Two *twins* are topics that form one series, so a point of one replaces a point of the other.
+ * Their samples are held under one name.  On a day that both twins have, the statistics *join* the
+ * samples of both instead of using rows, and the fold gets them at the end of that day.
+ *
  * history/server/series_source.h runs these steps on the broker's threads. */
 #ifndef HISTORY_STORE_SOURCE_H
 #define HISTORY_STORE_SOURCE_H
@@ -31,13 +35,12 @@ struct source {
     const void *allows_ctx;
 
     enum { ROUND_ONLY, ROUND_FIRST, ROUND_SECOND } round;
-    struct planner     planner;
-    struct decoder     decoder;
-    bool               has_number; /* a message has had one for the fold */
-    struct held        held;
-    uint64_t           held_lsn; /* the highest of the messages whose samples are held */
-    struct held_topic *unfed;    /* source_finish() goes on with this topic, and with this scan */
-    struct scan       *scan;
+    struct planner planner;
+    struct decoder decoder;
+    bool           has_number; /* a message has had one for the fold */
+    struct held    held, joined;
+    uint64_t       held_lsn; /* the highest of the messages whose samples are held */
+    struct scan   *scan;     /* of the topic that is being fed */
 };
 
 /* Copies the query.  The fold has to outlive the source. */
@@ -55,6 +58,14 @@ bool source_finish(struct source *s);
 void source_restart(struct source *s);
 /* Counts the memory of the source, with this much more. */
 void source_take_room(struct source *s, size_t bytes);
+
+/* Returns an empty text if the topic has no twin. */
+struct str source_find_twin(const struct source *s, struct str topic);
+/* Returns the topic, or the one name that stands for it and its twin. */
+struct str source_series_name(const struct source *s, struct str topic);
+void source_join(struct source *s, struct str topic, const struct sample *samples, size_t count);
+/* Feeds some joined samples, and returns the work in samples, which is 0 if none were left. */
+size_t source_feed_joined(struct source *s);
 
 /* Returns the start for feed_next(). */
 static inline struct feed

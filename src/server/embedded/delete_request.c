@@ -59,6 +59,7 @@ free_job(struct delete_job *j)
     vector_fini(&j->visible);
     buf_fini(&j->heads);
     buf_fini(&j->body);
+    blob_drop(j->request.targets);
     blob_drop(j->counted);
     blob_drop(j->earlier);
     if (j->check)
@@ -130,7 +131,7 @@ run_count(struct background_work *w)
 static void
 store_deletion(struct delete_job *j)
 {
-    if (!deletion_fits(server_deletions(j->server), &j->record)) {
+    if (!deletion_fits(server_deletions(j->server), &j->record, 1)) {
         delete_job_finish(j, ERR_LIMIT);
         return;
     }
@@ -188,6 +189,22 @@ knows_all_ids(const struct delete_request *r, const struct deletion *heads)
 }
 
 static void
+store_targets(struct delete_job *j, struct deletion d)
+{
+    struct deletion_rows rows = {0};
+    bool                 fits = true;
+    while (fits && deletion_take_target(&d, &j->request, rows.count))
+        fits = deletion_rows_add(&rows, j->server, d);
+    if (fits && deletion_fits(server_deletions(j->server), rows.at, rows.count)) {
+        deletion_log(delete_job_conn(j), rows.at);
+        deleting_store_rows(j->server, rows.at, rows.count);
+    } else {
+        delete_job_finish(j, ERR_LIMIT);
+    }
+    deletion_rows_fini(&rows);
+}
+
+static void
 make_deletion(struct delete_job *j)
 {
     struct delete_request *r     = &j->request;
@@ -217,6 +234,10 @@ make_deletion(struct delete_job *j)
     }
     if (r->kind == DELETE_READINGS && j->layer) {
         j->layer->remove_readings(j, d);
+        return;
+    }
+    if (r->targets) {
+        store_targets(j, d);
         return;
     }
     struct buf replaced;
@@ -341,6 +362,8 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
                                             .made    = server_wall(s)};
     j->request.filter = str_copy(&text, request->filter);
     j->request.field  = request->field.n > 0 ? str_copy(&text, request->field) : STR("");
+    if (request->targets)
+        blob_keep(request->targets);
     vector_init(&j->visible);
     buf_init(&j->heads, 0);
     buf_init(&j->body, 0);

@@ -1,6 +1,7 @@
 #include "server/embedded/deleting.h"
 
 #include "base/blob.h"
+#include "base/mem.h"
 #include "core/broker_deletions.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
@@ -12,7 +13,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/embedded/embedded.h"
 
-enum { ROWS_MAX = 128 }; /* in one commit */
+enum { ROWS_MAX = 128 }; /* that one commit empties */
 
 const struct deletions *
 embedded_deletions(const struct server *s)
@@ -32,13 +33,13 @@ server_is_deleted(const struct server *s, const struct entry *e)
 void
 deleting_store_rows(struct server *s, const struct record *rows, uint32_t count)
 {
-    struct record_span span[ROWS_MAX];
-    CHECK(count <= ROWS_MAX);
+    struct record_span *span = mem_new(count * sizeof *span);
     for (uint32_t i = 0; i < count; i++)
         span[i] = (struct record_span){str_cut(rows[i].key, 0, rows[i].key.n - 1), rows[i].key};
     const struct record_set set = {
         .span = span, .spans = count, .row = rows, .rows = count, .uses_reserve = true};
     server_persist(s, &(struct commit){.kind = COMMIT_RECORDS, .records = record_set_copy(&set)});
+    mem_free(span);
 }
 
 /* An empty row with the highest stamp wins over any other.  Retention removes it later. */

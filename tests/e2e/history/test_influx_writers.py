@@ -1,6 +1,7 @@
 """Broken if a program that writes to InfluxDB cannot start, or if its policies, types or deletions work differently."""
 
 import contextlib
+import random
 import sqlite3
 import subprocess
 import sys
@@ -22,6 +23,19 @@ from support.releases import build
 
 WEEK = 7 * 86400
 RECENT = int(time.time()) // 3600 * 3600 - 7200
+
+
+@pytest.fixture(params=["yes", "no"])
+def messages(request, tmp_path):
+    (tmp_path / "points.conf").write_text(f'[topic "$influx/#"]\nmessages = {request.param}\n')
+    return ["--config", str(tmp_path / "points.conf")]
+
+
+def drop_single_readings(broker):
+    broker.stop()
+    with contextlib.closing(sqlite3.connect(f"{broker.data}/statistics.db")) as db, db:
+        db.execute("DELETE FROM statistics_blocks")
+    broker.start()
 
 
 def query(text, method="GET", **more):
@@ -116,22 +130,50 @@ def other_deletions():
         yield query("SELECT sum(v) FROM m, m2, n", rp="long")
 
 
+def both_names():
+    """Two writers overwrite each other's points, and only one of them names the default policy."""
+    yield query("CREATE DATABASE two WITH NAME year", "POST")
+    chance = random.Random(1)
+    for policy, days in ("year", (0, 1, 2)), ("", (1, 2, 3)), ("year", (2,)):
+        times = [OLD + day * 86400 + 1000 * chance.randrange(8) for day in days * 12]
+        fields = "v={}", "w={}i", 'v={0},s="{0}"'
+        lines = [f"m,k={'ab'[t // 1000 % 2]} {chance.choice(fields).format(chance.randrange(9999))} {t}" for t in times]
+        yield points("\n".join(lines), db="two", rp=policy)
+        for text in (
+            "SELECT * FROM m; SELECT count(*), sum(v), median(v) FROM year.m GROUP BY k; SELECT max(v) FROM m",
+            "SELECT v FROM m WHERE w > 3000; SELECT v FROM m WHERE k = 'a' ORDER BY time DESC LIMIT 5",
+            f"SELECT last(v) FROM m WHERE time < {OLD + 200000}s; SELECT first(v) FROM m WHERE time > {OLD + 88000}s",
+            f"SELECT sum(w) FROM m WHERE time >= {OLD}s AND time < {OLD + WEEK}s GROUP BY time(1h) fill(none)",
+        ):
+            yield query(text, db="two")
+    yield query(f"DELETE FROM m WHERE time > {OLD + 90000}s; SELECT * FROM m", "POST", db="two")
+
+
 def essence(answer):
     results = answer.json().get("results", [answer.json()]) if answer.body else []
     return answer.status, [(one.get("series"), one.get("error")) for one in results]
 
 
 @pytest.mark.long
-def test_real_writers_get_the_answers_of_influxdb(cluster):
-    broker = start(cluster)
+def test_real_writers_get_the_answers_of_influxdb(cluster, messages):
+    broker = start(cluster, *messages)
     with influxd(cluster.folder + "/influxdb") as reference, Http(broker.port) as http:
-        for request in *iobroker(), *openhab(), *varken(), *other_deletions():
+        for request in *iobroker(), *openhab(), *varken(), *other_deletions(), *both_names():
             assert essence(http(*request)) == essence(reference(*request)), request
 
 
 @pytest.mark.both_engines
 def test_a_writer_lists_its_databases_and_cannot_delete(cluster):
-    broker = rights.start_closed(cluster)
+    check_rights_of_writers(rights.start_closed(cluster))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("messages", ["no"], indirect=True)
+def test_a_writer_has_the_same_rights_without_messages(cluster, messages):
+    check_rights_of_writers(rights.start_closed(cluster, "--readings", "10y", *messages))
+
+
+def check_rights_of_writers(broker):
     for database in "home", "read", "secret":
         rights.ask(broker, *points("m v=1", db=database))
     writer = rights.add_user(broker, "writer", publish=["$influx/home/#", "$influx/new/#"])
@@ -139,7 +181,8 @@ def test_a_writer_lists_its_databases_and_cannot_delete(cluster):
     assert names(broker, "show databases", writer, db="new") == ["hearsay", "home", "telegraf"]
     assert names(broker, "show databases", both, db="") == ["hearsay", "home", "read", "telegraf"]
     default = "ALTER RETENTION POLICY year ON home DEFAULT"
-    assert "whole database" in result(broker, default, both)["error"]
+    assert "whole database" in result(broker, default, both)["messages"][0]["text"]
+    assert names(broker, "SHOW RETENTION POLICIES", writer) == ["autogen"]
     assert names(broker, default + "; SHOW RETENTION POLICIES", writer) == ["autogen", "year"]
     for text in "DELETE FROM m", "CREATE DATABASE home; DROP MEASUREMENT m", "DROP SERIES FROM /./":
         assert [broker.http(*query(text), rights.authorization(login)).status for login in (writer, both)] == [403, 403]
@@ -168,13 +211,70 @@ def test_a_default_policy_reaches_each_broker_and_survives_a_restart(cluster):
 
 
 @pytest.mark.ci
+@pytest.mark.parametrize("uncounted", ["none", "year", "autogen", "+"])
+def test_a_point_under_both_names_of_the_default_counts_once(cluster, tmp_path, uncounted):
+    (tmp_path / "conf").write_text(f'[topic "$influx/home/{uncounted}/#"]\nstatistics = no\n')
+    broker = start(cluster, "--config", str(tmp_path / "conf"))
+    for policy, hours, error in ("", range(40, 44), 900), ("year", range(60), 0), ("", range(50, 100), 0):
+        lines = "\n".join(f"m v={100 + hour + error} {OLD + 3600 * hour}" for hour in hours)
+        write(broker, lines, f"db=home&precision=s&rp={policy}")
+    result(broker, "ALTER RETENTION POLICY year ON home DEFAULT")
+    assert values(broker, "m") == list(range(100, 200))
+    text = f"SELECT count(v), max(v), increase(v), average(v) FROM m WHERE time >= {OLD}s AND time < {OLD + 360000}s"
+    assert select(broker, text) == [[OLD, 100, 199, 99, 149.5]]
+
+
+@pytest.mark.ci
+def test_copies_under_both_names_count_once_without_their_readings(cluster):
+    broker = start(cluster)
+    result(broker, "CREATE DATABASE home WITH NAME year")
+    for policy, steps in ("year", range(18)), ("", range(9, 30)), ("whole", range(30)):
+        write(broker, "\n".join(f"m v={i + 1} {OLD + 600 * i}" for i in steps), f"db=home&precision=s&rp={policy}")
+    drop_single_readings(broker)
+    text = f"SELECT count(v), sum(v), increase(v) FROM {{}} WHERE time >= {OLD}s".format
+    [row] = select(broker, text("m"))
+    assert row[1:3] == [30, 465] and [row] == select(broker, text("whole.m"))
+
+
+@pytest.mark.ci
+def test_default_policies_have_a_limit(broker):
+    for first in range(0, 256, 16):
+        text = ";".join(f"CREATE DATABASE d{first + i} WITH NAME year" for i in range(16))
+        assert "messages" not in result(broker, text)
+    assert "256 databases" in result(broker, "CREATE DATABASE more WITH NAME year")["messages"][0]["text"]
+    assert "messages" not in result(broker, "ALTER RETENTION POLICY month ON d0 DEFAULT")
+
+
+@pytest.mark.long
+def test_a_deletion_beyond_a_limit_deletes_nothing(cluster):
+    [broker], fields = cluster.make(1), ",".join(f"f{i}=1" for i in range(9))
+    write(broker, "\n".join(f"m,k={k},g={k // 280} v=1,{fields} {OLD + s}" for k in range(410) for s in range(3)))
+    assert "more than 4096" in result(broker, "DELETE FROM m WHERE time > 0")["error"]
+    answers = [result(broker, f"DELETE FROM m WHERE g = '0' AND time = {OLD + s}s") for s in range(3)]
+    assert [one.get("error", "")[:19] for one in answers] == ["", "", "nothing was deleted"]
+    broker.restart()
+    assert select(broker, "SELECT count(v), count(f8) FROM m GROUP BY g") == [[0, 280, 280], [0, 390, 390]]
+
+
+@pytest.mark.long
+@pytest.mark.both_engines
+def test_a_deletion_is_whole_although_its_client_leaves(cluster):
+    first, second = cluster.make(2)
+    write(first, "\n".join(f"m,k={k} v={k}" for k in range(300)))
+    with Http(first.port) as http:
+        http.conn.request(*query("DROP SERIES FROM m WHERE k != '7'", "POST"))
+        wait_for(lambda: deletions(first), what="the first deletion")
+    wait_for(lambda: values(first, "m") == values(second, "m") == [7], 30, what="all deletions")
+
+
+@pytest.mark.ci
 def test_a_default_policy_only_warns_while_an_older_member_is_away(cluster):
     new, old = cluster.make(2, start=False)
     old.program = build(RELEASE_0_4)
     new.start(), old.start()
     cluster.wait_linked()
     old.stop()
-    assert "stays autogen" in result(new, "CREATE DATABASE home WITH NAME year")["messages"][0]["text"]
+    assert "may run 0.4.0" in result(new, "CREATE DATABASE home WITH NAME year")["messages"][0]["text"]
     assert names(new, "SHOW RETENTION POLICIES") == ["autogen"]
 
 
@@ -216,18 +316,15 @@ def test_many_deletions_at_once_find_points_that_have_no_messages(cluster):
 def test_a_row_without_readings_keeps_its_type_and_is_deleted_by_its_start(cluster):
     broker = start(cluster)
     write(broker, "\n".join(f"m v={i} {OLD + 3600 * i + 100}" for i in range(3)))
-    broker.stop()
-    with contextlib.closing(sqlite3.connect(f"{broker.data}/statistics.db")) as db, db:
-        db.execute("DELETE FROM statistics_blocks")
-    broker.start()
+    drop_single_readings(broker)
     assert "field type conflict" in write(broker, f"m,k=a v=true {OLD}", status=400)
     assert "messages" in result(broker, f"DELETE FROM m WHERE time > {OLD + 50}s AND time <= {OLD + 3800}s")
     assert values(broker, "m") == [0, 2]
 
 
 @pytest.mark.ci
-def test_only_the_points_of_its_own_week_fix_a_type(cluster):
-    broker = start(cluster)
+def test_only_the_points_of_its_own_week_fix_a_type(cluster, messages):
+    broker = start(cluster, *messages)
     write(broker, f"m,k=a v=1i {OLD}\nm,k=a v=2i {OLD + 400 * WEEK}")
     for week, value in (1, "0.5"), (2, '"off"'):
         write(broker, f"m,k=a v={value} {OLD + week * WEEK}")
@@ -238,12 +335,13 @@ def test_only_the_points_of_its_own_week_fix_a_type(cluster):
     for text, value in (f"DELETE FROM m WHERE time = {OLD}s", "true"), ("DROP MEASUREMENT m", "1.5"):
         result(broker, text)
         write(broker, f"m,k=a v={value} {OLD}")
-    wait_for(lambda: values(broker, "m") == [1.5], what="the new point")
+    assert values(broker, "m") == [1.5]
 
 
+# The statistics do not keep the order of fields, which has no meaning in line protocol.
 ODD_LINES = (
-    rf'a\ b,k=m/s\,x\=é f.g=0.1,i=9007199254740993i,b=true,s="\" \\ %41",e="" {OLD}000000007'
-    f"\nair,room=hall count=3i,big=1e100 {RECENT}000000000\nair count=-4i {RECENT}000000001"
+    rf'a\ b,k=m/s\,x\=é b=true,e="",f.g=0.1,i=9007199254740993i,s="\" \\ %41" {OLD}000000007'
+    f"\nair,room=hall big=1e100,count=3i {RECENT}000000000\nair count=-4i {RECENT}000000001"
 )
 
 
@@ -270,23 +368,29 @@ def test_an_export_has_the_lines_of_a_hook(cluster):
 
 @pytest.mark.long
 @pytest.mark.loopback_only
-def test_points_go_back_to_influxdb(cluster, tmp_path):
+@pytest.mark.parametrize("has_messages", [True, False])
+def test_points_go_back_to_influxdb(cluster, tmp_path, has_messages):
     everything = query('SELECT * FROM "a b", air; SELECT * FROM long.air; SHOW FIELD KEYS FROM "a b", air', epoch="ns")
-    create = query("CREATE DATABASE home; CREATE RETENTION POLICY long ON home DURATION INF REPLICATION 1", "POST")
+    create = "CREATE DATABASE home WITH NAME {}; CREATE RETENTION POLICY long ON home DURATION INF REPLICATION 1".format
     with influxd(cluster.folder + "/influxdb") as reference:
         url = f"http://127.0.0.1:{reference.conn.port}"
-        reference(*create)
+        reference(*query(create("autogen"), "POST"))
         reference(*query("CREATE DATABASE short WITH DURATION 7d", "POST"))
         reference(*points(ODD_LINES.encode(), precision="n"))
         reference(*points(f"air count=0.5 {OLD}", rp="long"))
         original = reference(*everything).json()
         assert all("series" in one for one in original["results"])
         section = hook("h", url + "/write?db=short", "format = line-protocol", topic="$influx/new/#")
+        section += "" if has_messages else '\n[topic "$influx/home/#"]\nmessages = no\n'
         broker = start_with_hooks(cluster, "readings = 10y\n", section)
         script = [sys.executable, f"{ROOT}/examples/influx_export.py", url, "home"]
-        charts.import_text(broker, subprocess.check_output(script, text=True), "--database", "home")
+        if has_messages:
+            charts.import_text(broker, subprocess.check_output(script, text=True), "--database", "home")
+        else:
+            write(broker, ODD_LINES, "db=home")
+            write(broker, f"air count=0.5 {OLD}", "db=home&rp=long&precision=s")
         reference(*query("DROP DATABASE home", "POST"))
-        reference(*create)
+        reference(*query(create("year"), "POST"))
         (tmp_path / "lines").write_text(export(broker))
         shell = [need("influx"), "-host", "127.0.0.1", "-port", str(reference.conn.port)]
         subprocess.run([*shell, "-import", "-path", tmp_path / "lines"], check=True, timeout=60)
