@@ -1,7 +1,6 @@
 #include "server/embedded/deleting.h"
 
 #include "base/blob.h"
-#include "base/mem.h"
 #include "core/broker_deletions.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
@@ -29,17 +28,22 @@ server_is_deleted(const struct server *s, const struct entry *e)
 
 /* ---- writing rows ---- */
 
-/* The store reads all rows in a span, so each row gets a span that holds hardly any other. */
+/* The store reads all rows in a span, so each row gets a span that holds hardly any other.  But
+ * it also compares each span with each new row, so the many deletions of one request share a span.
+ */
 void
 deleting_store_rows(struct server *s, const struct record *rows, uint32_t count)
 {
-    struct record_span *span = mem_new(count * sizeof *span);
-    for (uint32_t i = 0; i < count; i++)
+    struct record_span span[ROWS_MAX] = {{STR(DELETION_RECORDS), STR(DELETION_RECORDS "~")}};
+    const bool         is_one_span    = count > ROWS_MAX;
+    for (uint32_t i = 0; !is_one_span && i < count; i++)
         span[i] = (struct record_span){str_cut(rows[i].key, 0, rows[i].key.n - 1), rows[i].key};
-    const struct record_set set = {
-        .span = span, .spans = count, .row = rows, .rows = count, .uses_reserve = true};
+    const struct record_set set = {.span         = span,
+                                   .spans        = is_one_span ? 1 : count,
+                                   .row          = rows,
+                                   .rows         = count,
+                                   .uses_reserve = true};
     server_persist(s, &(struct commit){.kind = COMMIT_RECORDS, .records = record_set_copy(&set)});
-    mem_free(span);
 }
 
 /* An empty row with the highest stamp wins over any other.  Retention removes it later. */
