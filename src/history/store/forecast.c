@@ -153,7 +153,8 @@ project_usage(struct statistics *st, double days)
     return total;
 }
 
-/* Hours go a day at a time, so an owner that has lost some keeps a little room. */
+/* An owner is full if it exceeds its share even without its blocks and old steps.  Hours go a day
+ * at a time, so an owner that has lost some keeps a little room. */
 static void
 find_full_owners(struct statistics *st, double room)
 {
@@ -161,11 +162,14 @@ find_full_owners(struct statistics *st, double room)
     room_divide(st, room);
     OWNERS_EACH (o, st) {
         const struct usage *u      = &o->usage;
-        bool                is_cut = o->from_ms[HOURS] > st->state.kept_from_ms;
-        o->has_no_room             = u->largest &&
-                         u->bytes - (double)u->block_bytes + (is_cut ? 2 * u->day_hour_bytes : 0) >=
-                             u->allowed_bytes &&
-                         !room_has_old_steps(st, o);
+        double              excess = u->bytes - (double)u->block_bytes - u->allowed_bytes;
+        if (o->from_ms[HOURS] > st->state.kept_from_ms)
+            excess += 2 * u->day_hour_bytes;
+        if (excess >= 0 && room_has_old_steps(st, o)) {
+            double days = (double)(st->state.closed_until_ms - o->from_ms[STEPS]) / DAY_MS;
+            excess -= ROW_SLACK * (double)o->row_bytes[STEPS] * (1 - 1 / days);
+        }
+        o->has_no_room = u->largest && excess >= 0;
     }
 }
 
@@ -206,7 +210,7 @@ predict(struct statistics *st)
     f->room      = forecast_has_no_room(st, NULL) ? ROOM_NONE : ROOM_ENOUGH;
     f->days      = f->room == ROOM_NONE ? 0 : (uint64_t)(longest_ms / DAY_MS);
     f->topics[0] = '\0';
-    double low = 0, high = (double)longest_ms / DAY_MS;
+    double low = 0, high = (double)st->file_bytes > room ? 0 : (double)longest_ms / DAY_MS;
     for (bool fills = project_usage(st, high) > room; fills && high - low > (1 + low) / 64;) {
         double middle = (low + high) / 2;
         if (project_usage(st, middle) > room)
@@ -232,7 +236,7 @@ forecast_update(struct statistics *st)
 {
     struct forecast *f = &st->forecast;
     int64_t hour = time_index(time_min(st->state.closed_until_ms, st->state.aged_ms), HOUR_MS);
-    if (hour != f->hour || has_changed(f->block_bytes, st->block_bytes)) {
+    if (hour != f->hour || st->block_bytes > f->block_bytes + f->block_bytes / CHANGE_PARTS) {
         int64_t day = 1 - FAR_MS / DAY_MS;
         TOPICS_EACH (t, st)
             day = time_max(day, time_min(t->messages.last_day, time_index(hour, HOURS_A_DAY)));

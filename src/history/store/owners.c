@@ -25,15 +25,11 @@ hash_owner(struct str topic)
 }
 
 static struct owner *
-find_by_hash(struct owners *all, uint64_t hash)
-{
-    return hash == 0 ? &all->house : map_get(&all->databases, hash);
-}
-
-static struct owner *
 admit_by_hash(struct owners *all, uint64_t hash)
 {
-    struct owner *o = find_by_hash(all, hash);
+    if (hash == 0)
+        return &all->house;
+    struct owner *o = map_get(&all->databases, hash);
     if (o)
         return o;
     o               = mem_new(sizeof *o);
@@ -46,7 +42,8 @@ admit_by_hash(struct owners *all, uint64_t hash)
 struct owner *
 owners_find(struct statistics *st, struct str topic)
 {
-    return find_by_hash(&st->owners, hash_owner(topic));
+    uint64_t hash = hash_owner(topic);
+    return hash == 0 ? &st->owners.house : map_get(&st->owners.databases, hash);
 }
 
 struct owner *

@@ -171,6 +171,7 @@ room_drop_details(struct statistics *st)
     if (!drop_steps(st, o, time_min((day + 1) * DAY_MS, st->state.closed_until_ms - DAY_MS)))
         drop_blocks(st, o, time_min(st->file_bytes - limit, DROPPED_BYTES));
     keeper_measure(st);
+    forecast_update(st);
     return true;
 }
 
