@@ -74,7 +74,7 @@ function conditionInWords(rule) {
 
 /** @param {Rule} rule */
 export const ruleInWords = rule =>
-  `${nameOf(rule)} is ${conditionInWords(rule)}${rule.wait && ` for ${waitInWords(rule.wait)}`}`;
+  `${nameOf(rule)} is ${conditionInWords(rule).replaceAll(" ", "\u00a0")}${rule.wait && ` for ${waitInWords(rule.wait)}`}`;
 
 /**
  * Returns the option `message`. The names in it come from strangers, so they are only ever quoted texts.

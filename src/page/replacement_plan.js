@@ -111,6 +111,7 @@ async function planBoard(pairs, name) {
 
 /** @type {(pairs: Pair[]) => Promise<Step[]>} */
 async function planHistory(pairs) {
+  if (cluster?.engine) return [{what: "History", problem: "JetStream cannot carry it over"}];
   /** @type {{renames: {from: string, to: string}[]}} */
   const {renames} = await askJson("renames");
   const wanted = oldTopicsOf(pairs).flatMap(topic => {

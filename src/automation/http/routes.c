@@ -92,6 +92,8 @@ static const struct api_field alarm_state[] = {
     {"alarm", "string", "the name of its section"},
     {"topic", "string", "the topic of the readings"},
     {"message", "string", "a sentence for people"},
+    {"title?", "string", "the name of what the alarm watches"},
+    {"link?", "string", "the URL that a notification opens"},
     {"reason?", "'no-data'", "the condition has had no fresh value for too long"},
     {"reminder?", "boolean", "the state before this one was on, too"},
     {"fields?", "string[]", "with fields=1: the fields that the alarm watches; empty for all"},
