@@ -247,64 +247,104 @@ note_replaced(struct buf *replaced, const struct deletion *d)
     buf_sayf(replaced, "%.*s\n", STR_ARG(key));
 }
 
-/* The deletions of a set, followed by the new ones. */
-struct candidates {
-    struct deletion *at;
-    uint32_t         count, old_count;
-    struct mark     *order; /* the prefix's hash and the index of each, sorted */
+/* Deletions in the order of a set, with their skip_count. */
+struct ordered {
+    const struct deletion *at;
+    uint32_t               count;
 };
 
-enum verdict { STAYS, IS_REPLACED, IS_REPEATED };
-
-/* Compares a deletion with those that have this prefix.  Two old ones were compared earlier. */
-static enum verdict
-judge_by_prefix(const struct candidates *all, uint32_t index, uint64_t hash)
+static bool
+sorts_after(const struct deletion *d, const struct deletion *other)
 {
-    const struct deletion *d     = &all->at[index];
-    const struct mark      first = {hash, index < all->old_count ? all->old_count : 0};
-    for (uint32_t i = find_mark(all->order, all->count, first);
-         i < all->count && all->order[i].stream == hash; i++) {
-        const struct deletion *other = &all->at[all->order[i].seq];
-        if (other->id == d->id && other < d)
-            return IS_REPEATED;
-        if (other->id != d->id &&
-            (replaces(other, d) ||
-             (deletion_is_retirement(other) && deletion_has_id(other, (struct mark){d->id, 1}))))
-            return IS_REPLACED;
+    return d->prefix_hash != other->prefix_hash ? d->prefix_hash > other->prefix_hash
+                                                : d->since.ms > other->since.ms;
+}
+
+static void
+count_skips(struct deletion *at, uint32_t count)
+{
+    for (struct deletion *d = at; d < at + count; d++) {
+        const struct deletion *first = d;
+        while (first > at && first[-1].prefix_hash == d->prefix_hash &&
+               first[-1].before.ms <= d->before.ms)
+            first -= first[-1].skip_count;
+        d->skip_count = (uint32_t)(d - first) + 1;
     }
-    return STAYS;
+}
+
+/* Returns the next deletion that has the prefix and all times of `wanted`, or NULL.  `last` is the
+ * previous result, or NULL at first. */
+static const struct deletion *
+next_spanning(struct ordered list, const struct deletion *wanted, const struct deletion *last)
+{
+    uint32_t end = last ? (uint32_t)(last - list.at) : 0;
+    for (uint32_t high = last ? end : list.count; end < high;) {
+        uint32_t middle = end + (high - end) / 2;
+        if (sorts_after(&list.at[middle], wanted))
+            high = middle;
+        else
+            end = middle + 1;
+    }
+    for (; end > 0 && list.at[end - 1].prefix_hash == wanted->prefix_hash;
+         end -= list.at[end - 1].skip_count)
+        if (list.at[end - 1].before.ms >= wanted->before.ms)
+            return &list.at[end - 1];
+    return NULL;
 }
 
 /* A filter can be covered only by one whose prefix consists of its first levels. */
-static enum verdict
-judge(const struct candidates *all, uint32_t index, uint64_t retirement_hash)
+static bool
+is_replaced(struct ordered by, const struct deletion *d, uint64_t retirement_hash)
 {
-    const struct str filter  = all->at[index].filter;
-    enum verdict     verdict = judge_by_prefix(all, index, retirement_hash);
-    if (verdict == STAYS && (filter.n == 0 || all->at[index].kind == DELETE_READINGS))
-        return judge_by_prefix(all, index, all->at[index].prefix_hash);
-    for (size_t end = 0; verdict == STAYS && end <= filter.n; end = next_level_end(filter, end))
-        verdict = judge_by_prefix(all, index, hash64(str_cut(filter, 0, end)) | 1);
-    return verdict;
+    struct deletion wanted      = {.prefix_hash = retirement_hash};
+    bool            is_by_level = d->filter.n > 0 && d->kind != DELETE_READINGS;
+    for (const struct deletion *other = NULL; (other = next_spanning(by, &wanted, other));)
+        if (other->id != d->id && deletion_is_retirement(other) &&
+            deletion_has_id(other, (struct mark){d->id, 1}))
+            return true;
+    wanted = *d;
+    for (size_t end = is_by_level ? 0 : d->filter.n; end <= d->filter.n;
+         end        = next_level_end(d->filter, end)) {
+        if (is_by_level)
+            wanted.prefix_hash = hash64(str_cut(d->filter, 0, end)) | 1;
+        for (const struct deletion *other = NULL; (other = next_spanning(by, &wanted, other));)
+            if (other->id != d->id && replaces(other, d))
+                return true;
+    }
+    return false;
 }
 
-/* Orders the deletions of each prefix by `since`, and sets their skip_count. */
-static void
-index_by_time(struct deletion *to, const struct deletion *from, uint32_t count, struct mark *order)
+static bool
+is_listed(struct ordered list, const struct deletion *d)
 {
-    for (uint32_t first = 0, end = 0; first < count; first = end) {
-        for (; end < count && from[end].prefix_hash == from[first].prefix_hash; end++)
-            order[end] = (struct mark){(uint64_t)from[end].since.ms ^ UINT64_C(1) << 63, end};
-        if (from[first].kind == DELETE_READINGS)
-            deletion_sort_marks(order + first, end - first, false);
-        for (uint32_t i = first; i < end; i++) {
-            uint32_t skip = 1;
-            to[i]         = from[order[i].seq];
-            while (skip <= i - first && to[i - skip].before.ms <= to[i].before.ms)
-                skip += to[i - skip].skip_count;
-            to[i].skip_count = skip;
+    for (const struct deletion *other = NULL; (other = next_spanning(list, d, other));)
+        if (other->id == d->id)
+            return true;
+    return false;
+}
+
+/* Sorts by `since`, and then by the prefix.  The index in each mark makes both sorts stable. */
+static struct ordered
+parse_records(const struct record *rows, uint32_t row_count, struct arena *arena)
+{
+    struct deletion *at    = arena_take(arena, (row_count + 1) * sizeof *at);
+    struct deletion *copy  = arena_take(arena, (row_count + 1) * sizeof *copy);
+    struct mark     *order = arena_take(arena, (row_count + 1) * sizeof *order);
+    uint32_t         count = 0;
+    for (uint32_t i = 0; i < row_count; i++)
+        count += parse_record(&rows[i], arena, &at[count]);
+    for (int pass = 0; pass < 2; pass++) {
+        for (uint32_t i = 0; i < count; i++) {
+            uint64_t since = (uint64_t)at[i].since.ms ^ UINT64_C(1) << 63;
+            order[i]       = (struct mark){pass == 0 ? since : at[i].prefix_hash, i};
+            copy[i]        = at[i];
         }
+        deletion_sort_marks(order, count, false);
+        for (uint32_t i = 0; i < count; i++)
+            at[i] = copy[order[i].seq];
     }
+    count_skips(at, count);
+    return (struct ordered){at, count};
 }
 
 /* Builds a set in `room`, or in a new blob if that is NULL. */
@@ -351,33 +391,27 @@ struct deletions *
 deletions_add(const struct deletions *set, const struct record *rows, uint32_t row_count,
               struct buf *replaced)
 {
-    struct arena      arena;
-    struct candidates all  = {.old_count = set ? set->count : 0};
-    const size_t      most = all.old_count + row_count + 1;
+    struct arena arena;
     arena_init(&arena);
-    all.at    = arena_take(&arena, most * sizeof *all.at);
-    all.order = arena_take(&arena, most * sizeof *all.order);
-    for (; all.count < all.old_count; all.count++)
-        all.at[all.count] = set->at[all.count];
-    for (uint32_t i = 0; i < row_count; i++)
-        all.count += parse_record(&rows[i], &arena, &all.at[all.count]);
-    for (uint32_t i = 0; i < all.count; i++)
-        all.order[i] = (struct mark){all.at[i].prefix_hash, i};
-    deletion_sort_marks(all.order, all.count, false);
-
-    const uint64_t   retirement_hash = hash_prefix(STR(DELETION_RETIREMENT));
-    struct deletion *left            = arena_take(&arena, most * sizeof *left);
-    uint32_t         count           = 0;
-    for (uint32_t i = 0; i < all.count; i++) {
-        uint32_t     index   = (uint32_t)all.order[i].seq;
-        enum verdict verdict = judge(&all, index, retirement_hash);
-        if (verdict == STAYS)
-            left[count++] = all.at[index];
-        else if (verdict == IS_REPLACED)
-            note_replaced(replaced, &all.at[index]);
+    const struct ordered old             = {set ? set->at : NULL, set ? set->count : 0};
+    const struct ordered added           = parse_records(rows, row_count, &arena);
+    const uint64_t       retirement_hash = hash_prefix(STR(DELETION_RETIREMENT));
+    struct deletion     *left  = arena_take(&arena, (old.count + added.count + 1) * sizeof *left);
+    uint32_t             count = 0;
+    for (uint32_t i = 0, k = 0; i < old.count || k < added.count;) {
+        bool is_new = i == old.count || (k < added.count && sorts_after(&old.at[i], &added.at[k]));
+        const struct deletion *d = is_new ? &added.at[k++] : &old.at[i++];
+        if (is_new && (is_listed(old, d) || is_listed((struct ordered){added.at, k - 1}, d)))
+            continue;
+        /* Two old deletions were compared when the later one was added. */
+        if (is_replaced(added, d, retirement_hash) ||
+            (is_new && is_replaced(old, d, retirement_hash)))
+            note_replaced(replaced, d);
+        else
+            left[count++] = *d;
     }
-    index_by_time(all.at, left, count, all.order);
-    struct deletions *made = count > 0 ? build_set(all.at, count, NULL) : NULL;
+    count_skips(left, count);
+    struct deletions *made = count > 0 ? build_set(left, count, NULL) : NULL;
     arena_fini(&arena);
     return made;
 }
@@ -434,11 +468,7 @@ find_first_with_prefix(const struct deletions *set, uint64_t hash)
 bool
 deletions_include(const struct deletions *set, const struct deletion *d)
 {
-    for (uint32_t i = set ? find_first_with_prefix(set, d->prefix_hash) : 0;
-         set && i < set->count && set->at[i].prefix_hash == d->prefix_hash; i++)
-        if (set->at[i].id == d->id)
-            return true;
-    return false;
+    return set && is_listed((struct ordered){set->at, set->count}, d);
 }
 
 /* ---- retiring ---- */
@@ -670,25 +700,15 @@ bool
 deletions_cover_field(const struct deletions *set, struct str topic, struct str field,
                       struct mark id, int64_t ms)
 {
-    if (!set || set->removal_count == 0 || id.seq == 0)
+    if (!set || set->removal_count == 0 || id.seq == 0 || ms == INT64_MAX)
         return false;
-    uint64_t hash = hash_removal(topic);
-    uint32_t end  = 0; /* of the topic's removals that begin by this time */
-    for (uint32_t high = set->count; end < high;) {
-        uint32_t               middle = end + (high - end) / 2;
-        const struct deletion *d      = &set->at[middle];
-        if (d->prefix_hash != hash ? d->prefix_hash < hash : d->since.ms <= ms)
-            end = middle + 1;
-        else
-            high = middle;
-    }
-    while (end > 0 && set->at[end - 1].prefix_hash == hash) {
-        const struct deletion *d = &set->at[end - 1];
-        if (ms < d->before.ms && (!field.p || str_eq(d->field, field)) &&
-            str_eq(d->filter, topic) && deletion_has_id(d, id))
+    const struct ordered  all    = {set->at, set->count};
+    const struct deletion wanted = {
+        .prefix_hash = hash_removal(topic), .since = {ms}, .before = {ms + 1}};
+    for (const struct deletion *d = NULL; (d = next_spanning(all, &wanted, d));)
+        if ((!field.p || str_eq(d->field, field)) && str_eq(d->filter, topic) &&
+            deletion_has_id(d, id))
             return true;
-        end -= ms < d->before.ms ? 1 : d->skip_count;
-    }
     return false;
 }
 
