@@ -9,7 +9,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
-enum { OPTIONS_MAX = 64 }; /* of one kind of section */
+enum { OPTIONS_MAX = 64 };   /* of one kind of section */
+enum { SECTIONS_STEP = 64 }; /* by which a list grows */
 
 /* ---- collecting the lines ---- */
 
@@ -24,7 +25,9 @@ config_copy_text(struct str text)
 void
 config_sections_append(struct config_sections *all, struct config_section *section)
 {
-    all->at               = mem_resize(all->at, (all->count + 1) * sizeof(struct config_section *));
+    if (all->count % SECTIONS_STEP == 0)
+        all->at =
+            mem_resize(all->at, (all->count + SECTIONS_STEP) * sizeof(struct config_section *));
     all->at[all->count++] = config_section_hold(section);
 }
 
@@ -144,10 +147,13 @@ config_sections_next(const struct config_sections *all, const char *kind, uint32
 struct config_section *
 config_sections_find(const struct config_sections *all, const char *kind, struct str name)
 {
-    uint32_t at = 0;
-    for (struct config_section *section; (section = config_sections_next(all, kind, &at));)
-        if (str_eq(str_of(section->name), name))
-            return section;
+    if (name.n == 0 || name.n > SECTION_NAME_BYTES_MAX)
+        return NULL;
+    /* Each header of a file is looked up, and numbered names differ mostly in their last byte. */
+    for (uint32_t i = 0; i < all->count; i++)
+        if (all->at[i]->name[name.n - 1] == (char)name.p[name.n - 1] &&
+            str_eq(str_of(all->at[i]->name), name) && strcmp(all->at[i]->kind, kind) == 0)
+            return all->at[i];
     return NULL;
 }
 

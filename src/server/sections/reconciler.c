@@ -8,7 +8,7 @@
 #include "server/server_private.h"
 #include "front/take.h"
 
-enum { MEMBERS_LOOK_MS = 1000, KINDS_MAX = 8 };
+enum { MEMBERS_LOOK_MS = 1000, KINDS_MAX = 8, PLAN_STEP = 128 };
 
 struct reconciler {
     const struct section_module *modules[KINDS_MAX + 1]; /* by rank; ends with NULL */
@@ -107,27 +107,35 @@ forget_unconfirmed(struct reconciler *r)
 
 /* ---- making a plan ---- */
 
+static uint64_t
+hash_name(const struct config_section *section)
+{
+    return 3 * hash64(str_of(section->kind)) + hash64(str_of(section->name));
+}
+
 static struct planned_section *
 find_planned(const struct section_plan *plan, const struct config_section *section)
 {
-    for (uint32_t i = 0; i < plan->sections.count; i++)
-        if (has_same_name(plan->sections.at[i], section))
-            return &plan->at[i];
-    return NULL;
+    uintptr_t number = (uintptr_t)map_get(&plan->by_name, hash_name(section));
+    return number > 0 ? &plan->at[number - 1] : NULL;
 }
 
 static void
 extend_plan(struct section_plan *plan, struct config_section *section, struct planned_section p)
 {
-    plan->at                       = mem_resize(plan->at, (plan->sections.count + 1) * sizeof p);
+    if (plan->sections.count % PLAN_STEP == 0)
+        plan->at = mem_resize(plan->at, (plan->sections.count + PLAN_STEP) * sizeof p);
     plan->at[plan->sections.count] = p;
     config_sections_append(&plan->sections, section);
+    map_add(&plan->by_name, hash_name(section), (void *)(uintptr_t)plan->sections.count);
 }
 
 static void
 shorten_plan(struct section_plan *plan, uint32_t count)
 {
     while (plan->sections.count > count) {
+        map_remove(&plan->by_name, hash_name(plan->sections.at[plan->sections.count - 1]),
+                   (void *)(uintptr_t)plan->sections.count);
         const struct planned_section *p = &plan->at[--plan->sections.count];
         if (p->is_new)
             p->module->discard(p->prepared);
@@ -140,6 +148,7 @@ free_plan(struct section_plan *plan)
 {
     shorten_plan(plan, 0);
     config_sections_free(&plan->sections);
+    map_fini(&plan->by_name);
     mem_free(plan->at);
     *plan = (struct section_plan){0};
 }

@@ -8,6 +8,7 @@
 #ifndef SERVER_SECTIONS_RECONCILER_H
 #define SERVER_SECTIONS_RECONCILER_H
 
+#include "base/map.h"
 #include "server/config/config_sections.h"
 #include "server/sections/rule.h"
 
@@ -24,6 +25,7 @@ struct planned_section {
 struct section_plan {
     struct config_sections  sections;
     struct planned_section *at;           /* one for each section */
+    struct map              by_name;      /* holds 1 + the index of each section */
     uint32_t                shared_count; /* the last sections, which belong to the cluster */
 };
 

@@ -459,6 +459,7 @@ sections_close(struct server *s)
     }
     free_records(&s->sections->damaged);
     buf_fini(&s->sections->timed_mutes);
+    buf_fini(&s->sections->start_origins);
     announcements_free(s->sections->announcements);
     mem_free(s->sections);
     s->sections = NULL;

@@ -72,9 +72,10 @@ struct section_record {
 };
 
 struct sections {
-    struct list           records[SECTION_RECORD_KINDS], unpublished, unanswered;
-    struct map            by_id[SECTION_RECORD_KINDS];
-    struct list           runners;
+    struct list records[SECTION_RECORD_KINDS], unpublished, unanswered;
+    struct map  by_id[SECTION_RECORD_KINDS];
+    struct list runners;
+    struct buf  start_origins; /* the hash64() of each origin that has had a SECTION_START record */
     struct announcements *announcements;
     /* The positions of bridges that the start found damaged.  The id is 0 if the key is unreadable.
      */

@@ -51,6 +51,17 @@ find_fields(const struct server *s, uint64_t subject, struct str origin, struct 
 }
 
 static void
+note_origin(struct server *s, struct str origin)
+{
+    struct buf    *all  = &s->sections->start_origins;
+    const uint64_t hash = hash64(origin);
+    for (size_t at = 0; at < all->n; at += sizeof hash)
+        if (memcmp(all->p + at, &hash, sizeof hash) == 0)
+            return;
+    CHECK(buf_add(all, (struct str){(const uint8_t *)&hash, sizeof hash}) == ERR_OK);
+}
+
+static void
 write_fields(struct server *s, const struct fields *f)
 {
     struct buf body;
@@ -58,18 +69,21 @@ write_fields(struct server *s, const struct fields *f)
     buf_sayf(&body, "%016llx %016llx %d %.*s %.*s", (unsigned long long)f->subject,
              (unsigned long long)f->skipped_stream, f->has_rival, STR_ARG(f->origin),
              STR_ARG(f->cursor));
+    note_origin(s, f->origin);
     sections_put(s, SECTION_START, record_id(f->subject, f->origin), buf_str(&body), true);
     buf_fini(&body);
 }
 
-/* Steps *node to the next start record and reads it.  Begin with *node at NULL. */
+/* Reads the next broker's record for the subject.  Begin with *at = 0. */
 static bool
-next_fields(const struct server *s, struct list **node, struct fields *f)
+next_fields(const struct server *s, uint64_t subject, size_t *at, struct fields *f)
 {
-    struct list *all = &s->sections->records[SECTION_START];
-    for (*node = *node ? (*node)->next : all->next; *node != all; *node = (*node)->next)
-        if (read_fields(buf_str(&LIST_OF(*node, struct section_record, link)->body), f))
+    for (uint64_t hash; *at < s->sections->start_origins.n;) {
+        memcpy(&hash, s->sections->start_origins.p + *at, sizeof hash);
+        *at += sizeof hash;
+        if (read_fields(sections_get(s, SECTION_START, subject ^ hash), f))
             return true;
+    }
     return false;
 }
 
@@ -115,9 +129,7 @@ void
 start_note_section(struct server *s, uint64_t subject, bool has_position)
 {
     struct fields f;
-    bool          is_needed = server_past(s).is_behind;
-    for (struct list *node = NULL; !is_needed && !has_position && next_fields(s, &node, &f);)
-        is_needed |= f.subject == subject;
+    bool          is_needed = server_past(s).is_behind || next_fields(s, subject, &(size_t){0}, &f);
     if (is_needed && !has_position && server_broker(s) && !start_is_open(s, subject))
         write_record(s, subject, 0);
 }
@@ -162,7 +174,11 @@ start_is_open(const struct server *s, uint64_t subject)
 bool
 start_next_open(const struct server *s, struct list **node, uint64_t *subject)
 {
-    for (struct fields f; next_fields(s, node, &f);) {
+    struct list  *all = &s->sections->records[SECTION_START];
+    struct fields f;
+    for (*node = *node ? (*node)->next : all->next; *node != all; *node = (*node)->next) {
+        if (!read_fields(buf_str(&LIST_OF(*node, struct section_record, link)->body), &f))
+            continue;
         *subject = f.subject;
         if (str_eq(f.origin, server_origin(s)))
             return true;
@@ -205,12 +221,11 @@ start_read(const struct server *s, uint64_t subject, bool is_new, struct start *
     }
     start->has_rival      = own.has_rival && !is_new;
     start->skipped_stream = own.skipped_stream;
-    for (struct list *node = NULL; next_fields(s, &node, &f);) {
+    for (size_t at = 0; next_fields(s, subject, &at, &f);) {
         struct vector end = {0};
         uint64_t      stamp;
         const char   *problem;
-        if (f.subject == subject &&
-            cursor_decode(f.cursor, CURSOR_TAG, &end, &stamp, &problem) == ERR_OK) {
+        if (cursor_decode(f.cursor, CURSOR_TAG, &end, &stamp, &problem) == ERR_OK) {
             (void)!vector_merge(&start->cursor, &end);
             start->stamp = stamp > start->stamp ? stamp : start->stamp;
         }
@@ -282,6 +297,7 @@ start_on_record(struct server *s, const struct record *r, struct str before)
     struct fields f;
     if (!read_fields(r->body.n > 0 ? r->body : before, &f))
         return;
+    note_origin(s, f.origin);
     if (str_eq(f.origin, server_origin(s)) ? start_is_from_past(s, r) : r->body.n == 0)
         note_rival(s, f.subject);
 }
