@@ -38,6 +38,7 @@ struct automation {
     struct map            by_session; /* of struct section_task */
     struct map            by_id;      /* of struct listing */
     struct list           foreign;    /* the listings that have a record, but no section here */
+    struct list           scanners;   /* see struct task_owner */
     struct loop_timer     timer;
     struct lifecycle_hook hook;
     struct hearing        hearing;
@@ -147,6 +148,21 @@ add_read(struct server *s, struct listing *listing, struct str topic)
     set_alarm_filter(&s->alarms.reads, listing->name, topic, true);
 }
 
+/* A state reveals whether the topics of `device` are silent, unless they are its own subject. */
+static void
+add_reads_of(struct server *s, struct listing *listing, const struct automaton *a)
+{
+    for (uint32_t i = 0; i < a->others.count; i++)
+        add_read(s, listing, buf_str(&a->others.at[i].topic));
+    for (uint32_t i = 0; a->devices && i < a->devices->count; i++) {
+        bool is_subject = false;
+        for (uint32_t k = 0; k < a->rules.count; k++)
+            is_subject |= str_eq(a->rule[k].from, a->devices->at[i]);
+        if (!is_subject)
+            add_read(s, listing, a->devices->at[i]);
+    }
+}
+
 static void
 write_reads(const struct listing *listing, struct buf *body)
 {
@@ -180,8 +196,8 @@ update_listing(struct server *s, uint64_t id)
     }
     const struct automaton *a = listing->section ? listing->section->automaton : NULL;
     if (listing->kind == &alarm_kind) {
-        for (uint32_t i = 0; a && i < a->others.count; i++)
-            add_read(s, listing, buf_str(&a->others.at[i].topic));
+        if (a)
+            add_reads_of(s, listing, a);
         set_alarm_filter(&s->alarms.existing, listing->name, STR("+/#"),
                          exists || (a && a->section));
         set_alarm_filter(&s->alarms.known, listing->name, STR("+/#"), is_labelled || a);
@@ -224,8 +240,8 @@ write_record(struct section *x, bool is_urgent)
     notes_write(&a->notes, &body);
     write_reads(x->listing, &body);
     sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
-    update_listing(x->server, id_of(label_of(a)));
-    x->save_at = mono_after(server_now(x->server),
+    x->listing->has_record = true;
+    x->save_at             = mono_after(server_now(x->server),
                             save_ms > UPTIME_SAVE_MS_MIN ? save_ms : UPTIME_SAVE_MS_MIN);
     buf_fini(&body);
 }
@@ -269,7 +285,8 @@ start_task(struct section *x)
     struct str record = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
     uptime_read(&uptime, record);
     notes_read(&x->automaton->notes, record);
-    const struct task_owner owner = {x->automaton, &all->hearing, &all->by_session, save_notes, x};
+    const struct task_owner owner = {x->automaton,   &all->hearing, &all->by_session,
+                                     &all->scanners, save_notes,    x};
     x->task                       = task_start(x->server, owner, &uptime);
     x->save_at                    = server_now(x->server);
 }
@@ -523,6 +540,7 @@ automation_open(struct server *s)
     struct automation *all = s->automation = mem_new(sizeof *all);
     list_init(&all->sections);
     list_init(&all->foreign);
+    list_init(&all->scanners);
     all->complete_since = MONO_NEVER;
     all->timer          = (struct loop_timer){.fire = on_tick, .ctx = s};
     all->hook           = (struct lifecycle_hook){.ctx             = s,

@@ -79,11 +79,13 @@ find_line_flaw(const struct config *config, const struct config_section *section
 
     struct other_fields others  = {0};
     struct buf          ignored = {0}; /* a `message` that does not compile is a plain sentence */
-    struct expression  *x;
+    struct expression  *x       = NULL;
     unsigned            use =
         (is_condition ? EXPRESSION_IS_CONDITION : 0u) | (kind ? 0u : EXPRESSION_IS_SECRET);
-    bool has_flaw = expression_read_line(section, line, &others, &x, &ignored) == ERR_OK &&
-                    expression_types_find_flaw(value, use, advice);
+    bool is_valid = is_condition
+                        ? !other_fields_collect(&others, value)
+                        : expression_read_line(section, line, &others, &x, &ignored) == ERR_OK;
+    bool has_flaw = is_valid && expression_types_find_flaw(value, use, advice);
     for (uint32_t i = 0; !has_flaw && i < others.count; i++)
         has_flaw = find_topic_flaw(config, true, buf_str(&others.at[i].topic), advice);
     expression_free(x);

@@ -28,6 +28,8 @@ enum {
     /* The longest wait for messages that a peer has announced. */
     ANNOUNCED_MS = 1000,
     WARNING_MS   = 60000,
+    /* A commit waits behind the queued pieces of scans, and 1,000 tasks may start together. */
+    QUEUED_PIECES_MAX = 4,
 };
 
 enum phase { PHASE_WAITING, PHASE_RECALLING, PHASE_CATCHING_UP, PHASE_SURVEYING, PHASE_RUNNING };
@@ -66,6 +68,7 @@ struct section_task {
     struct vector unarrived;  /* the reader skips up to these messages, which were not here yet */
     uint64_t      live_stamp; /* the lowest of the live messages that this reader has taken */
     struct scan  *scan;
+    struct list   turn; /* in owner.scanners */
     bool          is_at_end, needs_rescan;
     enum occasion survey;   /* SURVEY or GAP */
     struct vector surveyed; /* the reader has passed these messages when the survey begins */
@@ -238,15 +241,40 @@ free_scan(struct scan *scan)
     mem_free(scan);
 }
 
+/* Returns true if the task may queue a piece.  Otherwise, end_turn() wakes the task later. */
+static bool
+await_turn(struct section_task *t)
+{
+    if (list_is_empty(&t->turn))
+        list_push_back(t->owner.scanners, &t->turn);
+    const struct list *node = t->owner.scanners->next;
+    for (int place = 1; place < QUEUED_PIECES_MAX && node != &t->turn; place++)
+        node = node->next;
+    return node == &t->turn;
+}
+
+static void
+end_turn(struct section_task *t)
+{
+    list_remove(&t->turn);
+    struct list *node = t->owner.scanners->next;
+    for (int place = 1; place < QUEUED_PIECES_MAX && node != t->owner.scanners; place++)
+        node = node->next;
+    if (node != t->owner.scanners)
+        wake(LIST_OF(node, struct section_task, turn), 0);
+}
+
 static void
 on_piece_read(struct newest_scan *newest)
 {
     struct scan *scan = (struct scan *)newest;
     scan->is_queued   = false;
-    if (scan->task)
-        wake(scan->task, 0);
-    else
+    if (!scan->task) {
         free_scan(scan);
+        return;
+    }
+    end_turn(scan->task);
+    wake(scan->task, 0);
 }
 
 static void
@@ -257,6 +285,7 @@ end_scan(struct section_task *t)
     else if (t->scan)
         free_scan(t->scan);
     t->scan = NULL;
+    end_turn(t);
 }
 
 /* Takes over a reference to the filters.  Without any, there is no scan. */
@@ -331,10 +360,10 @@ continue_scan(struct section_task *t, uint32_t *steps)
         end_scan(t);
         return true;
     }
-    scan->is_queued = scan->newest.err == ERR_MORE;
+    scan->is_queued = scan->newest.err == ERR_MORE && await_turn(t);
     if (scan->is_queued)
         server_scan_newest(t->server, &scan->newest);
-    else
+    else if (scan->newest.err != ERR_MORE)
         t->refusal = scan->newest.err;
     return false;
 }
@@ -434,9 +463,9 @@ static const char *
 find_obstacle(const struct section_task *t)
 {
     bool is_alarm = t->automaton->kind == &alarm_kind;
-    if (is_alarm &&
-        (!broker_may_alarm(server_broker(t->server)) ||
-         (t->automaton->join && server_find_known_older_member(t->server, RELEASE_0_4_0))))
+    if (is_alarm && (!broker_may_alarm(server_broker(t->server)) ||
+                     ((t->automaton->join || t->automaton->devices) &&
+                      server_find_known_older_member(t->server, RELEASE_0_4_0))))
         return "a broker of the cluster runs an older release, which would show its states to the "
                "wrong users: upgrade that broker";
     if (!is_alarm && t->phase == PHASE_WAITING &&
@@ -689,6 +718,7 @@ task_start(struct server *s, struct task_owner owner, const struct uptime *uptim
     a->fields    = fields_obtain_cache(&s->fields);
     a->ctx       = t;
     a->origin    = server_origin(s);
+    list_init(&t->turn);
     server_add_announced(s, &t->announced);
     enter(t, PHASE_WAITING);
     wake(t, 0);

@@ -28,6 +28,8 @@ struct task_owner {
     struct hearing   *hearing;
     /* The task lists its session here, so that the caller can find the task for task_work(). */
     struct map *by_session;
+    /* All tasks that need a piece of a scan, in the order of their turns. */
+    struct list *scanners;
     /* Called before the position is saved.  A start cannot read the messages before the position,
      * so the saved notes must never be older than the saved position. */
     void (*save_notes)(void *ctx);

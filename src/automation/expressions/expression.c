@@ -380,6 +380,19 @@ add_other_field(struct other_fields *others, struct str rest)
     return wrong;
 }
 
+const char *
+other_fields_collect(struct other_fields *others, struct str text)
+{
+    const char *wrong = NULL;
+    for (struct str rest = text; !wrong && rest.n > 0;) {
+        struct str word = expression_form_token(&rest);
+        if ((str_eq_nocase(word, STR("value_of")) || str_eq_nocase(word, STR("text_of"))) &&
+            str_eq(expression_form_token(&rest), STR("(")))
+            wrong = add_other_field(others, rest);
+    }
+    return wrong;
+}
+
 void
 other_fields_fini(struct other_fields *others)
 {
@@ -407,12 +420,7 @@ expression_read_line(const struct config_section *section, const struct config_s
     if (!line)
         return ERR_OK;
     const char *option = line->name, *wrong = expression_form_problem(str_of(line->value));
-    for (struct str rest = str_of(line->value); !wrong && rest.n > 0;) {
-        struct str word = expression_form_token(&rest);
-        if ((str_eq_nocase(word, STR("value_of")) || str_eq_nocase(word, STR("text_of"))) &&
-            str_eq(expression_form_token(&rest), STR("(")))
-            wrong = add_other_field(others, rest);
-    }
+    wrong = wrong ? wrong : other_fields_collect(others, str_of(line->value));
     if (wrong)
         return config_section_refuse(section, option, problem, "%s", wrong);
     struct expression *x = mem_new(sizeof *x);

@@ -65,7 +65,9 @@ MUST_USE enum err expression_read_line(const struct config_section *section,
                                        const struct config_setting *line,
                                        struct other_fields *others, struct expression **out,
                                        struct buf *problem);
-void              other_fields_fini(struct other_fields *others);
+/* Adds the other fields of an expression without compiling it.  Returns NULL, or what is wrong. */
+const char *other_fields_collect(struct other_fields *others, struct str text);
+void        other_fields_fini(struct other_fields *others);
 /* Makes the expression use the cache at *cache whenever that is not NULL.  `x` may be NULL. */
 void expression_use_cache(struct expression *x, struct fields_cache *const *cache);
 /* Ignores NULL. */

@@ -26,10 +26,11 @@ struct parser {
 
 #define OR_ADVICE "|| joins texts: write OR for \"or\", as in value('t') < 5 OR value('t') > 30"
 
+/* The list is in lower case. */
 static bool
 is_among(struct str word, const char *list)
 {
-    return str_lists_nocase(str_of(list), word);
+    return word.n > 0 && strchr(list, tolower(word.p[0])) && str_lists_nocase(str_of(list), word);
 }
 
 static struct str

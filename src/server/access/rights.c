@@ -94,6 +94,7 @@ find_allowing(struct rules r, struct str filter, bool (*fits)(struct str rule, s
 }
 
 static bool allows_topic(struct rules r, struct str topic);
+static bool allows_every(struct rules r, struct str filter);
 
 enum { STATES_FILTER_BYTES = sizeof ALARM_TOPICS "/+/#" + SECTION_NAME_BYTES_MAX };
 
@@ -106,12 +107,15 @@ states_of(struct str item, char room[STATES_FILTER_BYTES])
     return str_of(room);
 }
 
-/* An item with a wildcard stands for more topics than the alarm's record can list. */
+/* The item "#" stands for more topics than the alarm's record can list. */
 static bool
 allows_alarm_read(struct rules r, struct str item)
 {
-    r.alarm_reads = NULL;
-    return filter_is_literal(item) ? allows_topic(r, alarm_topic_strip(item)) : r.allows_all;
+    const struct str read = alarm_topic_strip(item);
+    r.alarm_reads         = NULL;
+    if (filter_is_literal(read))
+        return allows_topic(r, read);
+    return str_eq(read, STR("#")) ? r.allows_all : allows_every(r, read);
 }
 
 /* Returns a topic that the user may not read, and that a state or dead letter within `filter` may

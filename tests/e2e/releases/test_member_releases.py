@@ -71,8 +71,9 @@ def test_no_data_is_not_shared_beside_the_last_release(cluster):
     switch(old, build(RELEASE_0_4))
     cluster.wait_linked()
     section = "[alarm a]\ntopic = t\nwhen = value() > 1\n"
-    wait_for(lambda: new.http("PUT", "/sections/alarm/a", section).status < 300, 30, "the section")
-    assert new.http("PUT", "/sections/alarm/a", section + "no-data = 1h").json()["code"] == "older_broker"
+    admin = {"Authorization": "Bearer " + pathlib.Path(new.data, "local-admin").read_text().split()[-1]}
+    wait_for(lambda: new.http("PUT", "/sections/alarm/a", section, admin).status < 300, 30, "the section")
+    assert new.http("PUT", "/sections/alarm/a", section + "no-data = 1h", admin).json()["code"] == "older_broker"
 
 
 def muted(broker):

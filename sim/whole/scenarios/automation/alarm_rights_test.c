@@ -153,4 +153,22 @@ SCENARIO(a_state_needs_the_right_to_each_topic_that_its_alarm_has_read)
     expect_state_shown("guest-secret", false);
 }
 
+SCENARIO(a_state_needs_the_right_to_all_topics_of_its_device)
+{
+    open_cluster(2, true);
+    machine_set_sections(A, "[alarm a]\ntopic = door\nwhen = value() > 0\nno-data = 1s\n"
+                            "device = safe/+\ntitle = gold\n");
+    start_cluster(2);
+    expect_http(200, A, "POST /users/admin", new_user("admin-secret", "\"role\":\"admin\""));
+    log_in("admin-secret");
+    expect_http(200, A, "POST /users/guest",
+                new_user("guest-secret", "\"subscribe\":[\"door\",\"safe/1\"]"));
+    expect_http(200, A, "POST /users/owner",
+                new_user("owner-secret", "\"subscribe\":[\"door\",\"safe/#\"]"));
+    world_run_for(SETTLE_MS);
+    expect_within(PATIENCE_MS, *stored(B, "$alarms/a/door") != '\0');
+    expect_state_shown("owner-secret", true);
+    expect_state_shown("guest-secret", false);
+}
+
 SCENARIOS_MAIN

@@ -1,6 +1,7 @@
 /* Broken if an alarm stays off while its sensor is dead, or blames a sensor that is alive. */
 #include "sim/whole/scenarios/kit.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define WARM "topic = room/+\nwhen = value('t') > 30\n"
@@ -163,6 +164,21 @@ SCENARIO(a_named_topic_is_missed_without_any_message_until_the_option_goes)
     expect_within(PATIENCE_MS, is_text(states(), "no-data off"));
 }
 
+SCENARIO(only_missing_values_and_their_end_are_marked_as_an_outage)
+{
+    start_with_alarm(1, "topic = room/1\nwhen = value('t') > 30\nno-data = 20s\ntitle = Attic");
+    report("room/1", DEAD, 22);
+    expect_that(strstr(retained(A, "$alarms/a/room/1"), "Attic has had no fresh value for 20s."));
+    report("room/1", COLD, 2);
+    expect_that(strstr(retained(A, "$alarms/a/room/1"), "Attic is reporting again."));
+    report("room/1", DEAD, 22);
+    report("room/1", HOT, 2);
+    report("room/1", COLD, 2);
+    expect_text(query(A, "SELECT instr(CAST(headers AS TEXT), 'alarm-outage') > 0 FROM log "
+                         "WHERE topic = '$alarms/a/room/1' ORDER BY lamport"),
+                "1 1 1 0 0");
+}
+
 SCENARIO(missing_values_follow_mutes_reminders_and_retirement)
 {
     start_with_alarm(1, WATCHFUL "repeat = 10s");
@@ -207,6 +223,25 @@ SCENARIO(without_the_option_only_the_status_tells)
     expect_text(reported(A, "no_value_since"), since);
     expect_text(reported(A, "topics_without_value"), "1");
     expect_text(states(), "");
+}
+
+/* The alarms take turns to scan, and the reload removes some that wait for theirs. */
+SCENARIO(many_alarms_start_together_on_a_slow_disk)
+{
+    static char sections[4000];
+    size_t      bytes = 0;
+    start_with_alarm(1, WARM);
+    report("room/1", DEAD, 2);
+    disk_set_slow(A, 200, 0);
+    for (int i = 10; i < 50; i++)
+        bytes += (size_t)sprintf(sections + bytes, "[alarm b%d]\n" WATCHFUL, i);
+    for (size_t half = 0; half < 2; half++) {
+        machine_set_sections(A, sections + half * bytes / 2);
+        machine_reload(A);
+        world_run_for(50);
+    }
+    pass_seconds(30);
+    expect_text(query(A, "SELECT count(*) FROM retained WHERE topic GLOB '$alarms/b*'"), "20");
 }
 
 SCENARIOS_MAIN
