@@ -59,6 +59,8 @@ void rooms_judge(void);
 /* If the run has rooms, waits until no former address of a broker pauses the timers of `silent`.
  * The caller must still hold the last answer of inspect_await_cluster(). */
 void rooms_await_hearing(struct caller *c);
+/* Lets one living probe and the dead ones report for a while, and checks their alarms. */
+void rooms_judge_probes(void);
 /* Checks the shared sections, if the run has editors. */
 void editors_judge(struct caller *c);
 /* Compares the caches with the retained messages, if the run has caches. */

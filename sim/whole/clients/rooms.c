@@ -2,8 +2,8 @@
  *
  * A body is {"t":35,"n":17}, where `n` counts the readings.  The sensor of the last room goes on
  * after the faults, and the others fall silent.  An operator deletes the first room now and then.
- * *Probes* die and recover, each in its own way.  After the faults, only the last one is alive.
- * A run has these clients only with `--clients rooms`.
+ * *Probes* die and recover, each in its own way.  After the faults, the last one outlives the
+ * others. A run has these clients only with `--clients rooms`.
  *
  * The rules need only the files at the end, and no history, so they are checked here:
  *
@@ -22,7 +22,7 @@
 #include <stdlib.h>
 
 enum { ANSWER_MS = 6000, LINKING_MS = 4000, ROOMS = 4, TEXT_BYTES = 80 };
-enum { POLL_MS = 1000, FORGETTING_MS = 70000 };
+enum { POLL_MS = 1000, FORGETTING_MS = 70000, PROBE_MS = 2000, OUTLIVING_MS = 20000 };
 
 struct sensor {
     struct caller caller;
@@ -206,11 +206,11 @@ rooms_await_hearing(struct caller *c)
            "SELECT *, ifnull(body ->> 'reason', body ->> 'state') AS state FROM message "          \
            "WHERE topic LIKE '$alarms/%/room/%' AND topic NOT LIKE '%/room/0')) "                  \
            "WHERE state = before"
-#define UNNOTICED_PROBES                                                                           \
+#define UNNOTICED_PROBES(is_alive)                                                                 \
     "SELECT p.topic || ' has the state ' || ifnull(CAST(s.body AS TEXT), 'none') FROM latest p "   \
     "LEFT JOIN retained s ON s.topic = '$alarms/probe/' || p.topic "                               \
     "WHERE p.topic LIKE 'room/probe/_' AND coalesce(CAST(s.body AS TEXT) ->> 'reason', "           \
-    "CAST(s.body AS TEXT) ->> 'state', 'off') <> iif(p.topic LIKE '%/3', 'off', 'no-data')"
+    "CAST(s.body AS TEXT) ->> 'state', 'off') <> iif(" is_alive ", 'off', 'no-data')"
 /* A state names the last fresh value.  The next one may be on its way for ANSWER_MS of the 10 s. */
 #define BLAMED_PROBES                                                                              \
     TABLES                                                                                         \
@@ -281,6 +281,19 @@ has_only_single_restarts(void)
 }
 
 void
+rooms_judge_probes(void)
+{
+    for (int ms = 0; rooms.is_active && ms < OUTLIVING_MS; ms += PROBE_MS) {
+        for (struct mortal_probe *p = rooms.probe; p < rooms.probe + DEATHS; p++)
+            send_probe_reading(p);
+        world_run_for(PROBE_MS);
+    }
+    for (uint32_t broker = 0; rooms.is_active && broker < WORLD_BROKERS_MAX; broker++)
+        if (machine_is_member(broker))
+            expect_no_row("dead_probe_is_noticed", broker, UNNOTICED_PROBES("p.topic LIKE '%/3'"));
+}
+
+void
 rooms_judge(void)
 {
     bool may_lack_messages = faults_retention_ms(0) > 0 ||
@@ -296,7 +309,7 @@ rooms_judge(void)
             continue;
         inspect_file(broker, COUNTS, count_states, NULL);
         expect_no_row("alarm_agrees_with_reading", broker, wrong_states);
-        expect_no_row("dead_probe_is_noticed", broker, UNNOTICED_PROBES);
+        expect_no_row("dead_probe_is_noticed", broker, UNNOTICED_PROBES("false"));
         if (!may_lack_messages) {
             expect_no_row("alarm_agrees_with_reading", broker, STATES_WITHOUT_READING);
             expect_no_row("reading_is_republished", broker, MISSING_COPIES);

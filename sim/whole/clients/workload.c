@@ -206,6 +206,7 @@ finish(struct caller *caller)
     h->has_recovered = inspect_await_cluster(caller, RECOVERY_MS);
     cast.phase       = PHASE_FINISHING;
     rooms_await_hearing(caller);
+    rooms_judge_probes();
     int64_t  end_at = cast_now() + FINISH_MAX_MS;
     uint32_t progress;
     world_run_for(FINISH_MS - QUIET_MS);
