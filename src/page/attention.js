@@ -1,31 +1,39 @@
 // What needs attention in the house: the alarms that are on, and the devices in trouble (devices.js). All views share
-// these two checks, so that none of them looks better than the overview. The event "attention" follows each result.
+// these checks, so that none of them looks better than the overview. The event "attention" follows each result,
+// and "troubles" a result with other findings than before.
 
 import {readAlarms, watches} from "./alarm_states.js";
-import {events, mayList} from "./broker.js";
-import {conditionOf, findByTopics} from "./devices.js";
-import * as directory from "./directory.js";
+import {events, mayList, rights} from "./broker.js";
+import {conditionOf, findByClients, findByTopics} from "./devices.js";
 import {age, fill, findAs, hashOf, link, make, many, repeat, visible} from "./words.js";
 
 /**
  * @typedef {import("./alarm_states.js").AlarmState} AlarmState
  * @typedef {{topic: string, field: string}} Source
- * @typedef {{name: string, detail: string, href: string, time?: string}} Finding
+ * @typedef {{name: string, detail: string, href: string, time?: string, isUrgent?: boolean}} Finding
  * @typedef {object} Check
  * @property {Finding[]} findings the last that could be read
  * @property {string[]} gaps sentences that say what the check has left out
+ * @property {number} [size] how many things it has looked at
  * @property {string} [failure] "" after a success, and undefined before the first result
  */
 
 const LOOK_MS = 2000;
-const LOOK_MS_EACH_ALARM = 2;
-const LOOK_MS_EACH_DEVICE = 5;
+const LOOK_MS_EACH = 4;
 const TEXT_MAX = 300;
 
 /** @type {Check & {on: AlarmState[], muted: import("./alarm_states.js").Mute[]}} */
 export const alarmCheck = {findings: [], gaps: [], on: [], muted: []};
 /** @type {Check} */
 export const deviceCheck = {findings: [], gaps: []};
+/** @type {Check} */
+export const clientCheck = {findings: [], gaps: []};
+
+/** @type {(a: Finding, b: Finding) => number} puts smoke and leaks first */
+export const byUrgency = (a, b) => Number(b.isUrgent ?? false) - Number(a.isUrgent ?? false);
+
+const troubledDevices = () => [...deviceCheck.findings, ...clientCheck.findings];
+export const allGaps = () => [...deviceCheck.gaps, ...clientCheck.gaps];
 
 /** @param {AbortSignal} signal */
 async function findAlarms(signal) {
@@ -37,7 +45,7 @@ async function findAlarms(signal) {
     href: hashOf("topic", topic),
     detail: `“${alarm}” has been on for ${age(since)}${message.includes(topic) ? "" : `: ${topic}`}`,
   }));
-  return {on, muted, findings};
+  return {on, muted, findings, size: on.length};
 }
 
 /** @param {Source[]} sources */
@@ -53,12 +61,17 @@ const alarmRow = ({alarm, message, since}) =>
   );
 
 /** @param {Finding} finding */
-const deviceRow = ({name, detail, href}) =>
-  make("li", "", link(href, visible(name.slice(0, TEXT_MAX))), make("span", "", visible(detail)));
+const deviceRow = ({name, detail, href, isUrgent}) =>
+  make(
+    "li",
+    isUrgent ? "alarm-on" : "",
+    link(href, visible(name.slice(0, TEXT_MAX))),
+    make("span", "", visible(detail)),
+  );
 
 /** Returns rows that say why a list of troubles may be incomplete. */
 const failureRows = () =>
-  Object.entries({alarms: alarmCheck.failure, devices: deviceCheck.failure})
+  Object.entries({alarms: alarmCheck.failure, devices: deviceCheck.failure || clientCheck.failure})
     .filter(([, failure]) => failure)
     .map(([what, failure]) => make("li", "", `The ${what} could not be checked. ${failure}`));
 
@@ -78,47 +91,51 @@ export function showTroubles(list, sources) {
  * @param {number} devicesMax further devices are only counted
  */
 export function showAllTroubles(list, devicesMax) {
-  const {findings, gaps} = deviceCheck;
+  const findings = troubledDevices().sort(byUrgency);
   const rest = findings.length - devicesMax;
   fill(list, [
     ...alarmCheck.on.map(alarmRow),
     ...findings.slice(0, devicesMax).map(deviceRow),
     ...(rest > 0 ? [make("li", "", link("#overview", `${many(rest, "more device")} in trouble`))] : []),
     ...failureRows(),
-    ...(gaps.length > 0 ? [make("li", "", link("#overview", "Not all devices were checked"))] : []),
+    ...(allGaps().length > 0 ? [make("li", "", link("#overview", "Not all devices were checked"))] : []),
   ]);
 }
 
 function paintHeader() {
-  const [alarms, devices] = [alarmCheck, deviceCheck].map(check => check.findings.length);
+  const [alarms, devices] = [alarmCheck.on.length, troubledDevices().length];
   fill(findAs("attention", HTMLElement), [
     ...(alarms > 0 ? [link("#alarms", `${many(alarms, "alarm")} on`)] : []),
     ...(devices > 0 ? [link("#overview", `${many(devices, "device")} in trouble`)] : []),
-    ...(alarmCheck.failure || deviceCheck.failure ? [link("#overview", "A check has failed")] : []),
+    ...(failureRows().length > 0 ? [link("#overview", "A check has failed")] : []),
   ]);
 }
 
 /**
  * @param {Check} check
  * @param {(signal: AbortSignal) => Promise<Partial<Check>>} read
- * @param {() => number} restMs the further pause, which grows with the cost of a look
+ * @param {() => boolean} isAllowed
  */
-function keepChecking(check, read, restMs) {
+function keepChecking(check, read, isAllowed) {
   const {signal} = new AbortController();
   repeat(async () => {
-    if (!mayList() && check.failure === undefined) return LOOK_MS;
+    if (!isAllowed() && check.failure === undefined) return LOOK_MS;
+    const places = () => check.findings.map(one => one.href).join();
+    const before = places();
     try {
-      Object.assign(check, mayList() ? {...(await read(signal)), failure: ""} : {failure: "Sign in again."});
+      Object.assign(check, isAllowed() ? {...(await read(signal)), failure: ""} : {failure: "Sign in again."});
     } catch (problem) {
       check.failure = /** @type {Error} */ (problem).message;
     }
     paintHeader();
     events.dispatchEvent(new Event("attention"));
-    return LOOK_MS + restMs();
+    if (places() !== before) events.dispatchEvent(new Event("troubles"));
+    return LOOK_MS + LOOK_MS_EACH * (check.size ?? 0);
   }, LOOK_MS);
 }
 
 export function watch() {
-  keepChecking(alarmCheck, findAlarms, () => LOOK_MS_EACH_ALARM * alarmCheck.on.length);
-  keepChecking(deviceCheck, findByTopics, () => LOOK_MS_EACH_DEVICE * directory.devices.length);
+  keepChecking(alarmCheck, findAlarms, mayList);
+  keepChecking(deviceCheck, findByTopics, mayList);
+  keepChecking(clientCheck, findByClients, () => rights.monitor);
 }

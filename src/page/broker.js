@@ -135,6 +135,9 @@ export const rights = {...NO_RIGHTS};
 /** Returns whether lists of topics are worth asking for. A user may have the right to read only topics below "$". */
 export const mayList = () => rights.read || rights.user !== "";
 
+/** Returns whether the user is known to have the right to every topic. */
+export const seesAll = () => rights.admin || rights.viewer;
+
 /** Fills `rights`. If the broker refuses the question, as it does for a saved login that no longer works, the user has none. */
 export async function learnRights() {
   const used = login;

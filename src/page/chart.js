@@ -3,7 +3,8 @@
 import {events} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {csvOf} from "./csv.js";
-import {labelOf, meaningOf} from "./directory.js";
+import {deviceAt, labelOf, meaningOf} from "./directory.js";
+import {pathInWords} from "./guesses.js";
 import {Plot, stateOf} from "./plot.js";
 import {asChanges, DAY_MS, fixedRange, HOUR_MS, resolve} from "./ranges.js";
 import {nounOf, unitOf} from "./readings.js";
@@ -36,7 +37,7 @@ export function hashOfChart(sources, range) {
 }
 
 export function nameOf({topic, field}) {
-  const meaning = meaningOf(topic, field);
+  const device = field && deviceAt(topic), meaning = meaningOf(topic, field) ?? (device && {device, name: pathInWords(field)});
   return meaning ? labelOf(meaning) : visible(field ? `${topic} › ${field}` : topic);
 }
 

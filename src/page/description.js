@@ -35,6 +35,7 @@ import {visible} from "./words.js";
  * @property {string} name is empty if the part relies on another one for that
  * @property {string} model
  * @property {string} area the room
+ * @property {string} [client] its MQTT client id, if that is not the end of its name
  * @property {boolean} [isGuessed] nothing but its numbers suggests that this is a device
  * @property {boolean} [isLoose] the source cannot tell which other values belong to the same device
  * @property {boolean} [isFallback] its values count only for fields that no other part describes

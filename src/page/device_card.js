@@ -3,12 +3,12 @@
 import {watches} from "./alarm_states.js";
 import {hashOfChart} from "./chart.js";
 import {asWords} from "./description.js";
-import {absenceAt, QUIET_MS} from "./devices.js";
+import {absenceAt} from "./devices.js";
 import {hashOfDevice} from "./directory.js";
 import {editNames} from "./name_form.js";
 import {isMeter, rankOf} from "./readings.js";
 import {connectionOf, describe, isExpired, mayAlert, offlineSince, statesAtZeroAndOne, withUnit} from "./values.js";
-import {age, button, count, hashOf, link, make, now, setText, visible} from "./words.js";
+import {age, button, count, hashOf, link, make, setText, visible} from "./words.js";
 
 /**
  * @typedef {import("./directory.js").Device} Device
@@ -18,6 +18,7 @@ import {age, button, count, hashOf, link, make, now, setText, visible} from "./w
  */
 
 const ROWS_OPEN = 10;
+const LOW_BATTERY = "Low battery";
 const EMPTY_ROW = make("a", "", make("span"), make("b")); // cloning is faster than building thousands of rows
 
 /**
@@ -66,7 +67,7 @@ export class Card {
   alarms = [];
   /** @type {string[]} */
   alerts = [];
-  /** Is higher for worse trouble, and 0 for none. */
+  /** Is 3 for an alarm, a leak or the like, 2 for a low battery, 1 for an absence, and otherwise 0. */
   trouble = 0;
   /** Is "offline", "silent", "partly offline", "partly silent" or "". */
   absence = "";
@@ -108,8 +109,8 @@ export class Card {
         make("span", "note model", [device.area, device.model].filter(Boolean).join(" · ")),
         this.heard,
       ),
-      make("div", "rows", ...main.map(value => this.#addRow(value))),
       this.alarm,
+      make("div", "rows", ...main.map(value => this.#addRow(value))),
     );
     if (rest.length > 0) {
       // Some devices have a hundred settings, whose rows are made only when somebody wants to see them.
@@ -152,21 +153,24 @@ export class Card {
     this.alerts = device.values
       .filter(value => mayAlert(value) && this.describe(value).isTrouble)
       .map(value =>
-        value.quantity === "battery" ? "Low battery" : `${shortNameOf(value)}: ${this.describe(value).text}`,
+        value.quantity === "battery" ? LOW_BATTERY : `${shortNameOf(value)}: ${this.describe(value).text}`,
       );
-    const mayRest = device.isGuessed || this.topics[0]?.startsWith("$"); // Home Assistant writes only changes
-    const isQuiet = !this.connection && !mayRest && now() - Date.parse(this.time) > QUIET_MS;
-    if (this.connection?.isOnline === false) this.absence = "offline";
-    else if (isQuiet || device.values.some(value => isExpired(value, this.time))) this.absence = "silent";
-    else
-      this.absence =
-        device.availability.length > 1 && device.values.some(value => offlineSince(value, snapshot))
-          ? "partly offline"
-          : "";
-    const absences = this.topics.map(absenceAt).filter(Boolean);
-    if (absences.length > 0)
-      this.absence ||= (absences.length < this.topics.length ? "partly " : "") + absences[0].split(" ")[0];
-    this.trouble = this.alarms.length + this.alerts.length > 0 ? 2 : this.absence ? 1 : 0;
+    this.absence = this.#judgeAbsence();
+    const isUrgent = this.alarms.length > 0 || this.alerts.some(alert => alert !== LOW_BATTERY);
+    this.trouble = isUrgent ? 3 : this.alerts.length > 0 ? 2 : this.absence ? 1 : 0;
+  }
+
+  /** @param {Value} value */
+  #isExpired = value => value.expireMs < Infinity && isExpired(value, this.snapshot.readingOf(value)?.time ?? "");
+
+  #judgeAbsence() {
+    const {values, availability} = this.device;
+    if (this.connection?.isOnline === false) return "offline";
+    if (values.some(value => value.expireMs < Infinity && isExpired(value, this.time))) return "silent";
+    if (availability.length > 1 && values.some(value => offlineSince(value, this.snapshot))) return "partly offline";
+    const found = this.topics.map(absenceAt).filter(Boolean);
+    if (found.length > 0) return (found.length < this.topics.length ? "partly " : "") + found[0].split(" ")[0];
+    return values.some(this.#isExpired) ? "partly silent" : "";
   }
 
   /** @param {Row} row */
@@ -174,8 +178,7 @@ export class Card {
     const {value} = row;
     const shown = this.describe(value);
     const isOffline = this.absence === "partly offline" && offlineSince(value, this.snapshot) !== "";
-    const isStale =
-      isOffline || (value.expireMs < Infinity && isExpired(value, this.snapshot.readingOf(value)?.time ?? ""));
+    const isStale = isOffline || this.#isExpired(value);
     const tone = shown.isTrouble || this.alarms.some(alarm => watches(alarm, value)) ? "bad" : shown.isOn ? "on" : "";
     const text = isOffline ? "offline" : withUnit(shown);
     if (row.look === text + tone + isStale) return;
@@ -204,7 +207,7 @@ export class Card {
       this.alarm,
       [...new Set([...this.alarms.map(one => `Alarm: ${visible(one.alarm)}`), ...this.alerts])].join(" · "),
     );
-    element.classList.toggle("trouble", this.trouble === 2);
+    element.classList.toggle("trouble", this.trouble >= 2);
     element.classList.toggle("absent", absence !== "");
     element.classList.toggle("stale", absence === "offline" || absence === "silent");
     for (const row of this.rows) this.#paintRow(row);

@@ -1,6 +1,6 @@
 // The view Devices: a card for each device, with those first that need attention. #devices/WORDS searches.
 
-import {readAlarms} from "./alarm_states.js";
+import {alarmCheck} from "./attention.js";
 import {events, mayList} from "./broker.js";
 import {Card} from "./device_card.js";
 import {devices, rejected, shortfall} from "./directory.js";
@@ -21,11 +21,9 @@ const snapshot = new Snapshot();
 let cards = [];
 /** @type {AbortController | undefined} */
 let run;
-/** @type {import("./alarm_states.js").AlarmState[]} those that are on */
-let alarms = [];
-let alarmsProblem = "";
 
 function paintList() {
+  for (const card of cards) card.judge(alarmCheck.on);
   const words = search.value.toLowerCase().split(/\s+/);
   const troubled = cards.filter(card => card.trouble > 0);
   if (troubled.length === 0) onlyTrouble.ariaPressed = "false";
@@ -37,11 +35,10 @@ function paintList() {
     shown.slice(0, CARDS_SHOWN).map(card => card.paint()),
   );
   onlyTrouble.hidden = troubled.length === 0;
-  setText(onlyTrouble, `${count(troubled.length)} ${troubled.length === 1 ? "needs" : "need"} attention`);
   setText(findAs("devices-count", HTMLElement), cards.length > 0 ? count(cards.length) : "");
   const excess = shown.length > CARDS_SHOWN && `Only ${CARDS_SHOWN} devices are shown. Search to find the others.`;
   const lack = cards.length > 0 && shown.length === 0 && "No devices match your search.";
-  setText(note, [shortfall, alarmsProblem, excess, lack].filter(Boolean).join(" "));
+  setText(note, [shortfall, excess, lack].filter(Boolean).join(" "));
   search.hidden = cards.length === 0;
   findAs("devices-help", HTMLElement).hidden = cards.length > 0 || shortfall !== "";
 }
@@ -59,33 +56,22 @@ function paintRejected() {
 }
 
 /** @param {AbortSignal} signal */
-async function updateAlarms(signal) {
-  try {
-    alarms = (await readAlarms(signal)).on;
-    alarmsProblem = "";
-  } catch (problem) {
-    if (!signal.aborted) alarmsProblem = `The alarms could not be read. ${/** @type {Error} */ (problem).message}`;
-  }
-}
-
-/** @param {AbortSignal} signal */
 async function look(signal) {
   const listed = devices;
   const sources = listed.flatMap(device => [...device.values, ...device.availability]);
-  const updates = Promise.all([snapshot.update(sources, signal), updateAlarms(signal)]);
+  const update = snapshot.update(sources, signal);
   // New cards are built while the broker answers.
   const isSame = listed.length === cards.length && listed.every((device, i) => device === cards[i].device);
   const next = isSame ? cards : listed.map(device => new Card(device, snapshot));
   for (const card of next.slice(0, CARDS_SHOWN)) card.build();
   try {
-    await updates;
+    await update;
   } catch (problem) {
     if (!signal.aborted) setText(note, `The values could not be read. ${/** @type {Error} */ (problem).message}`);
     return LOOK_MS;
   }
   if (signal.aborted) return 0;
   cards = next;
-  for (const card of cards) card.judge(alarms);
   paintList();
   paintRejected();
   return LOOK_MS + LOOK_MS_EACH_DEVICE * cards.length;
@@ -106,6 +92,7 @@ onlyTrouble.addEventListener("click", () => {
   onlyTrouble.ariaPressed = String(onlyTrouble.ariaPressed !== "true");
   paintList();
 });
+events.addEventListener("troubles", () => run && cards.length > 0 && paintList());
 events.addEventListener("announced", () => run && start());
 
 /** @param {string} words */

@@ -6,13 +6,14 @@ import {readAlarms, STATES} from "./alarm_states.js";
 import {askJson, events, mayList, rights} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {Chart, hashOfChart} from "./chart.js";
+import {asWords} from "./description.js";
 import {Card, shortNameOf, splitValues} from "./device_card.js";
 import {deviceAt, devices, refresh} from "./directory.js";
 import {offerNaming} from "./name_form.js";
 import {offerReplacement} from "./replacement.js";
 import {loadSections, sections} from "./sections.js";
 import {Snapshot} from "./snapshot.js";
-import {statesAtZeroAndOne} from "./values.js";
+import {clientIdOf, isSleeper, statesAtZeroAndOne} from "./values.js";
 import {age, duration, fill, findAs, hashOf, link, make, many, repeat, setText, visible} from "./words.js";
 
 const LOOK_MS = 3000;
@@ -39,7 +40,7 @@ const rowOf = (title, remark, tone = "") =>
 function paintAlarms({alarms, topics}) {
   const rows = new Map();
   for (const {alarm, message, since} of alarms)
-    rows.set(alarm, rowOf(link("#alarms", visible(alarm)), `On for ${age(since)}: ${message}`, "bad"));
+    rows.set(alarm, rowOf(link("#alarms", visible(alarm)), `On for ${age(since)}. ${message}`, "bad"));
   for (const {kind, name, options} of sections) {
     const filters = kind === "alarm" && !rows.has(name) ? [options.topic ?? []].flat() : [];
     if (!filters.some(filter => topics.some(one => catalog.fits(filter, one)))) continue;
@@ -58,12 +59,12 @@ function paintAlarms({alarms, topics}) {
 }
 
 /**
- * Returns a row for the MQTT client whose id is the device's own name, as that of a Shelly is.
+ * Returns a row for the device's MQTT client, if the broker knows its id.
  * @param {Card} card
  * @param {AbortSignal} signal
  */
 async function readClient({device}, signal) {
-  const name = device.original.name.split("/").at(-1);
+  const name = clientIdOf(device);
   if (!rights.monitor || !name) return [];
   /** @type {{sessions: {client: string, connected: boolean, address?: string, away?: number, left_reason?: string}[]}} */
   const {sessions} = await askJson(`sessions?all=1&ended=1&search=${encodeURIComponent(name)}`, {signal, wait: 5});
@@ -79,21 +80,18 @@ async function readClient({device}, signal) {
  * @param {Card} card
  * @param {HTMLElement[]} clientRows
  */
-function paintConnection({connection, absence, time, topics}, clientRows) {
+function paintConnection({device, connection, absence, time, topics}, clientRows) {
   const words =
-    absence === "offline"
-      ? `Offline for ${age(connection?.time)}`
-      : absence === "silent"
-        ? `Silent for ${age(time)}`
-        : absence
-          ? "Partly offline"
-          : connection
-            ? "Online"
-            : "";
+    connection?.isOnline === false
+      ? `Offline for ${age(connection.time)}`
+      : asWords(absence) || (connection && "Online");
   const heard = time ? `Last heard ${age(time)} ago` : "No messages yet";
   const state = words
     ? rowOf(words, heard, absence ? "warn" : "on")
-    : rowOf(heard, "The device does not report whether it is online.");
+    : rowOf(
+        heard,
+        `The device ${isSleeper(device) ? "sleeps between its readings" : "does not report whether it is online"}.`,
+      );
   const all = [...new Set([...(connection ? [connection.topic] : []), ...topics])];
   const links = all.slice(0, TOPICS_SHOWN).map(one => link(hashOf("topic", one), visible(one)));
   const rest = all.length > TOPICS_SHOWN ? `and ${many(all.length - TOPICS_SHOWN, "more topic")}` : "";

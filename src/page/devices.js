@@ -1,9 +1,9 @@
 // Finds the devices that are in trouble. A device may show that in four ways, none of which needs any configuration:
 // its will says "offline", its regular messages stop, its MQTT connection is lost, or the broker refuses it.
 // A device may also report a low battery, a leak or smoke.
-// Each function returns findings for the overview: {name, detail, time, href}.
+// The findings have the type Finding of attention.js.
 
-import {askJson} from "./broker.js";
+import {askJson, rights} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {KIND} from "./clients.js";
 import {deviceAt, devices, hashOfDevice, meaningOf, shortfall} from "./directory.js";
@@ -11,26 +11,28 @@ import {isAnnouncement} from "./discovery.js";
 import {readRange, readValues} from "./messages.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
 import {Snapshot} from "./snapshot.js";
-import {connectionOf, describe, deviceOfflineSince, isExpired, mayAlert, offlineSince, withUnit} from "./values.js";
+import {clientIdOf, connectionOf, describe, deviceOfflineSince, isExpired, isSleeper, mayAlert, offlineSince, withUnit} from "./values.js";
 import {age, count, duration, hashOf, many, now} from "./words.js";
 
 const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 5000;
 const OFFLINE = /^\s*(\{\s*"(state|status)"\s*:\s*)?"?(offline|lost|disconnected)("|\s*$)/i;
 const SAMPLES = 20, SAMPLES_MIN = 8, SUSPECTS_MAX = 2000, RHYTHMS_EACH_LOOK = 50, SILENCE_MS_MIN = 5 * MINUTE_MS;
-export const QUIET_MS = DAY_MS + HOUR_MS; // even a sleeping sensor reports once a day
-export const CLIENTS_MAX = 20000;
+const QUIET_MS = DAY_MS + HOUR_MS; // even a sleeping sensor reports once a day
+const CLIENTS_MAX = 20000;
+const CLOCK_SLACK_MS = 6000; // now() may differ from the broker's clock by five seconds
 const wait = 5;
 const ORDERLY = ["disconnected", "taken_over", "kicked", "user_changed"];
 
 /**
  * Reads something for each node of the catalog, but not again until the node has a newer message.
- * One call reads at most `most` nodes, and returns {found, unread}.
+ * `readAll` may stop early. Each call returns {found, unread}.
  */
-function cachedByNode(readAll, most = Infinity) {
+function cachedByNode(readAll) {
   let known = new Map();
   return async nodes => {
-    const outdated = nodes.filter(node => known.get(node)?.lsn !== node.lsn), unread = outdated.splice(most).length, lsns = outdated.map(node => node.lsn);
-    (await readAll(outdated)).forEach((value, i) => known.set(outdated[i], {lsn: lsns[i], value}));
+    const outdated = nodes.filter(node => known.get(node)?.lsn !== node.lsn), lsns = outdated.map(node => node.lsn);
+    const values = await readAll(outdated), unread = outdated.length - values.length;
+    values.forEach((value, i) => known.set(outdated[i], {lsn: lsns[i], value}));
     known = new Map(nodes.map(node => [node, known.get(node)]));
     return {found: nodes.map(node => known.get(node)?.value).filter(Boolean), unread};
   };
@@ -40,7 +42,7 @@ async function readTimes(nodes) {
   const found = await readValues(nodes.map(node => node.path));
   return nodes.map(node => found.has(node.path) && {node, time: found.get(node.path).time});
 }
-const readSuspectTimes = cachedByNode(readTimes), readDeviceTimes = cachedByNode(readTimes);
+const readSuspectTimes = cachedByNode(readTimes), readDeviceTimes = cachedByNode(readTimes), readLostTimes = cachedByNode(readTimes);
 
 const readOffline = cachedByNode(async nodes => {
   const found = await readValues(nodes.map(node => node.path));
@@ -59,16 +61,18 @@ function rhythmOf(times) {
 }
 
 async function readRhythm(topic) {
-  const {messages} = await readRange(topic, `early=1&limit=${SAMPLES}`).catch(() => ({messages: []}));
+  const {messages} = await readRange(topic, `early=1&limit=${SAMPLES}`);
   const rhythm = rhythmOf(messages.map(message => Date.parse(message.time)));
   return rhythm && {...rhythm, topic, time: messages[0].time};
 }
 
 const readRhythms = cachedByNode(async nodes => {
   const rhythms = [];
-  for (const {path} of nodes) rhythms.push(await readRhythm(path));
+  try {
+    for (const {path} of nodes.slice(0, RHYTHMS_EACH_LOOK)) rhythms.push(await readRhythm(path));
+  } catch { /* the rest counts as unread, and the next look tries again */ }
   return rhythms;
-}, RHYTHMS_EACH_LOOK);
+});
 
 const isSilent = ({time, longestMs}) => now() - Date.parse(time) > Math.max(4 * longestMs, SILENCE_MS_MIN);
 const silenceInWords = ({time, usualMs}) => `silent for ${age(time)}; it used to send every ${duration(usualMs / 1000)}`;
@@ -80,7 +84,7 @@ export function watchSilence() {
     if (!isSilent({time, longestMs: 0})) return "";
     if (examined !== id) {
       [examined, rhythm] = [id, undefined];
-      readRhythm(topic).then(found => { if (examined === id) rhythm = found; });
+      readRhythm(topic).then(found => { if (examined === id) rhythm = found; }, () => {});
     }
     return rhythm && isSilent({...rhythm, time}) ? silenceInWords({...rhythm, time}) : "";
   };
@@ -107,29 +111,35 @@ function hasSentSince(availability) {
 }
 
 const snapshot = new Snapshot();
-let findingsByKey = new Map(), absentTopics = new Map(); // of the last look
+let findingsByKey = new Map(), absentTopics = new Map(), lostTopics = new Map(); // of the last look
 
 const keyOf = (device, topic) => device ? `device ${device.id}` : `topic ${topic}`;
 const offlineInWords = (time, topic) => `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`;
 
-/** Returns what a device says about itself, as {alert, absence, time}. One value may be unavailable while the others work. */
+/** Returns what a device says about itself, as {alert, isUrgent, absence, time}. One value may be unavailable while the others work. */
 function examine(device) {
   const readings = device.values.map(value => ({value, text: "", ...snapshot.readingOf(value)}));
   const alerts = readings.filter(({value}) => mayAlert(value)).map(one => ({...one, shown: describe(one.value, one.text, one.time)})).filter(one => one.shown.isTrouble);
   const alert = [...new Set(alerts.map(({value, shown}) => `${value.name}: ${withUnit(shown)}`))].join(" · ");
+  const isUrgent = alerts.some(({value}) => value.quantity !== "battery");
   const since = deviceOfflineSince(device, snapshot), part = device.values.find(value => !value.isMinor && offlineSince(value, snapshot));
   const expired = readings.find(({value, time}) => isExpired(value, time));
-  if (since) return {alert, time: since, absence: offlineInWords(since, device.availability.find(one => snapshot.readingOf(one)?.time === since)?.topic)};
-  if (part) return {alert, time: offlineSince(part, snapshot), absence: `${part.name}: ${offlineInWords(offlineSince(part, snapshot))}`};
-  return {alert, time: (expired ?? alerts[0])?.time, absence: expired ? `silent for ${age(expired.time)}` : ""};
+  if (since) return {alert, isUrgent, time: since, absence: offlineInWords(since, device.availability.find(one => snapshot.readingOf(one)?.time === since)?.topic)};
+  if (part) return {alert, isUrgent, time: offlineSince(part, snapshot), absence: `${part.name}: ${offlineInWords(offlineSince(part, snapshot))}`};
+  return {alert, isUrgent, time: (expired ?? alerts[0])?.time, absence: expired ? `silent for ${age(expired.time)}` : ""};
+}
+
+/** Returns a map from each device to the time of its newest message. Written points do not count. */
+async function readLastHeard(listed, read) {
+  const nodesOf = device => [...new Set(device.values.map(value => catalog.topics.get(value.topic)))].filter(node => node && !node.path.startsWith("$"));
+  const times = new Map((await read(listed.flatMap(nodesOf))).found.map(({node, time}) => [node, time]));
+  return new Map(listed.map(device => [device, nodesOf(device).map(node => times.get(node) ?? "").sort().at(-1)]));
 }
 
 /** Finds the devices without a will that have not been heard for a day. A plain topic or a written series may well rest that long. */
 async function findQuiet(listed) {
-  const nodesOf = device => [...new Set(device.values.map(value => catalog.topics.get(value.topic)))].filter(node => node && !node.path.startsWith("$"));
-  const candidates = listed.filter(device => !device.isGuessed && !connectionOf(device, snapshot));
-  const times = new Map((await readDeviceTimes(candidates.flatMap(nodesOf))).found.map(({node, time}) => [node, time]));
-  return candidates.map(device => ({device, time: nodesOf(device).map(node => times.get(node) ?? "").sort().at(-1)})).filter(({time}) => now() - Date.parse(time) > QUIET_MS);
+  const heard = await readLastHeard(listed.filter(device => !device.isGuessed && !connectionOf(device, snapshot)), readDeviceTimes);
+  return [...heard].filter(([, time]) => now() - Date.parse(time) > QUIET_MS);
 }
 
 /** Returns the `findings`, one for each device, and as `gaps` the sentences that say what it has not looked at. */
@@ -154,19 +164,19 @@ export async function findByTopics(signal) {
   for (const {name, topic, time} of offline) add(deviceAt(name), name, {time, absence: offlineInWords(time, topic), href: hashOf("topic", topic)});
   for (const one of silent.filter(({topic}) => !offline.some(({name}) => `${topic}/`.startsWith(`${name}/`))))
     add(deviceAt(one.topic), one.topic, {time: one.time, absence: silenceInWords(one), href: hashOf("topic", one.topic)});
-  for (const {device, time} of quiet)
+  for (const [device, time] of quiet)
     for (const {topic} of device.values) add(device, topic, {time, absence: `silent for ${age(time)}`, href: hashOfDevice(device)});
   const gaps = [unlisted, catalog.topics.size >= catalog.TOPICS_MAX ? `Only ${count(catalog.TOPICS_MAX)} topics are checked.` : "",
     unreadWills + unread > 0 ? `The search for offline and silent devices has left out ${many(unreadWills + unread, "topic")}.` : ""];
-  return {findings: [...findingsByKey.values()], gaps: gaps.filter(Boolean)};
+  return {findings: [...findingsByKey.values()], gaps: gaps.filter(Boolean), size: listed.length};
 }
 
 /** A will also speaks for the topics below its device. */
 const absentAbove = topic => topic.split("/").map((_, i, levels) => levels.slice(0, i + 1).join("/"))
   .findLast(one => one === topic ? absentTopics.has(one) : absentTopics.get(one)?.startsWith("offline"));
 
-/** Returns words such as "silent for 3 hours" if the last look has found the topic silent, or offline by a will of no known device. */
-export const absenceAt = topic => absentTopics.get(absentAbove(topic))?.split(/[;,]/)[0] ?? "";
+/** Returns words such as "silent for 3 hours" if the last look has found the topic silent, its client lost, or a will above it offline. */
+export const absenceAt = topic => (absentTopics.get(absentAbove(topic)) ?? lostTopics.get(topic)?.detail)?.split(/[;,:]/)[0] ?? "";
 
 /**
  * Returns what the last look has found for a value: the finding and the alert of its device, and why the value itself is stale.
@@ -176,7 +186,7 @@ export const absenceAt = topic => absentTopics.get(absentAbove(topic))?.split(/[
 export function conditionOf({topic, field}) {
   const value = meaningOf(topic, field), since = value && offlineSince(value, snapshot);
   const absent = absentAbove(topic);
-  const finding = findingsByKey.get(keyOf(value?.device ?? deviceAt(topic), topic)) ?? (absent && findingsByKey.get(keyOf(deviceAt(absent), absent)));
+  const finding = findingsByKey.get(keyOf(value?.device ?? deviceAt(topic), topic)) ?? (absent && findingsByKey.get(keyOf(deviceAt(absent), absent))) ?? lostTopics.get(topic);
   return {finding, alert: finding?.alert ?? "", absence: since ? offlineInWords(since) : absenceAt(topic)};
 }
 
@@ -194,7 +204,7 @@ export async function readClients(signal) {
 const connectedIds = clients => new Set(clients.filter(one => one.connected).map(one => one.client));
 
 /** A client whose session has ended is forgotten after a day, since it may have come back with another id. */
-export function findLost(clients) {
+function findLost(clients) {
   const connected = connectedIds(clients);
   return clients.filter(one => !connected.has(one.client) && !ORDERLY.includes(one.left_reason) && !(one.ended && one.away * 1000 > DAY_MS)).map(one => ({
     name: one.client, time: new Date(now() - one.away * 1000).toISOString(), href: hashOf("clients", one.client.slice(0, 200).toWellFormed()),
@@ -202,7 +212,7 @@ export function findLost(clients) {
 }
 
 /** A refused device tries again, so only the last hour matters. A client that has connected since is no longer in trouble. */
-export async function findRefused(clients, signal) {
+async function findRefused(clients, signal) {
   const {refusals} = await askJson("refusals?all=1&limit=200", {wait, signal}), connected = connectedIds(clients), found = new Map();
   for (const one of refusals) {
     const name = one.client ?? one.user ?? one.address.replace(/:\d+$/, ""), isAboutConnecting = ["connection", "login", "closed"].includes(one.kind);
@@ -211,4 +221,21 @@ export async function findRefused(clients, signal) {
       found.set(name, {name, time: one.time, href: hashOf("clients", name), detail: `${(KIND[one.kind] ?? one.kind).toLowerCase()} ${age(one.time)} ago: ${one.detail.split(/[;:] /)[0]}`});
   }
   return [...found.values()];
+}
+
+/** Returns the refused and lost clients as findByTopics() does. A lost client stands for the device with its id, unless that has sent since. */
+export async function findByClients(signal) {
+  const clients = await readClients(signal), refused = rights.admin ? await findRefused(clients, signal) : [];
+  const owners = new Map(devices.map(device => [clientIdOf(device), device]));
+  const isExplained = device => device && (isSleeper(device) || deviceOfflineSince(device, snapshot));
+  const lost = findLost(clients).filter(({name}) => !refused.some(one => one.name === name) && !isExplained(owners.get(name)));
+  const heard = await readLastHeard(lost.flatMap(({name}) => owners.get(name) ?? []), readLostTimes);
+  lostTopics = new Map();
+  for (const finding of lost) {
+    const device = owners.get(finding.name);
+    if (!(Date.parse(heard.get(device)) < Date.parse(finding.time) + CLOCK_SLACK_MS)) continue;
+    finding.name = device.name;
+    for (const {topic} of device.values) lostTopics.set(topic, finding);
+  }
+  return {findings: [...refused, ...lost], gaps: clients.length >= CLIENTS_MAX ? [`Only ${count(CLIENTS_MAX)} clients are checked.`] : [], size: clients.length};
 }

@@ -3,7 +3,7 @@
 // The first of these sources counts: the owner's names (names.js), Home Assistant's discovery (discovery.js), the
 // conventions of a maker (makers.js), and a guess (guesses.js). So every topic with values belongs to a device.
 
-import {events} from "./broker.js";
+import {events, seesAll} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {isValidTopic, lineOf, makePart, VALUES_MAX} from "./description.js";
 import {isAnnouncement, PREFIX} from "./discovery.js";
@@ -91,7 +91,11 @@ function collectParts() {
   const [parts, others] = [announcedBy(true), announcedBy(false)];
   const byId = new Map(others.flatMap(part => part.ids.map(id => [id, part])));
   /** @type {import("./makers.js").House} */
-  const house = {contentOf: topic => entries.get(topic)?.content, partWith: id => byId.get(id)};
+  const house = {
+    contentOf: topic => entries.get(topic)?.content,
+    fieldsAt: topic => [...(samples.get(topic)?.fields.keys() ?? [])],
+    partWith: id => byId.get(id),
+  };
   /** @type {Map<string, Part>} */
   const byTopic = new Map();
   for (const part of parts) for (const value of part.values) byTopic.set(topicOf(value), part);
@@ -131,14 +135,16 @@ function groupByDevice(parts) {
     for (const key of /** @type {const} */ (["name", "model", "area"])) device[key] ||= part[key];
     for (const value of part.values) {
       const place = `${topicOf(value)}#${value.field}`;
-      if (part.isFallback && places.has(place)) continue;
+      // One announcement may describe topics that the user may read and others. The broker lists only the former.
+      const isReadable = seesAll() || catalog.topics.has(topicOf(value)) || samples.has(value.topic);
+      if (part.isFallback ? places.has(place) : !isReadable) continue;
       places.add(place);
       if (device.values.length < VALUES_MAX)
         device.values.push({device, original: value, ...value, topic: topicOf(value)});
       else omission = `Only ${VALUES_MAX} values of “${device.name}” are examined.`;
     }
   }
-  return [...new Set(byId.values())];
+  return [...new Set(byId.values())].filter(device => seesAll() || device.values.length > 0);
 }
 
 /** @param {Device} device */

@@ -2,6 +2,7 @@
 // It knows the fields of the newest messages, and the series of the statistics, which include written points, imports and silent devices.
 
 import * as catalog from "./catalog.js";
+import {conditionOf} from "./devices.js";
 import {devices, meaningOf} from "./directory.js";
 import {isAnnouncement} from "./discovery.js";
 import {numberOf} from "./fields.js";
@@ -44,12 +45,13 @@ function textOf({topic, field}) {
   return `${topic.startsWith(POINTS) ? unescaped(topic) : topic} ${field} ${announced} ${isMeter(topic, field) ? "energy meter" : ""}`;
 }
 
-/** Gives each series its current value as `remark`. */
+/** Gives each series its current value as `remark`, which also says if the value is stale. */
 export async function withValues(sources) {
   const messages = await readNewest(sources.map(one => one.topic));
   return sources.map(({topic, field}) => {
     const {text, time} = (messages.has(topic) && readingsOf(messages.get(topic)).findLast(one => one.field === field)) || {};
-    return {topic, field, remark: text && fieldInWords(topic, field, text, time)};
+    const [absence] = conditionOf({topic, field}).absence.split(" ");
+    return {topic, field, remark: text && fieldInWords(topic, field, text, time) + (absence && ` · ${absence}`)};
   });
 }
 

@@ -14,6 +14,7 @@ import {POINTS, seriesKeyOf} from "./newest.js";
  * @typedef {[RegExp, string, string?, Partial<Value>?]} Rule a path, its name (with $1 for a group), unit and other facts
  * @typedef {object} House
  * @property {(topic: string) => any} contentOf gives the content of an announcement
+ * @property {(topic: string) => string[]} fieldsAt
  * @property {(id: string) => Part | undefined} partWith gives an announced part
  * @typedef {(topic: string, fields: Map<string, string>, house: House) => Part | undefined} Source
  */
@@ -53,6 +54,12 @@ function willAt(topic, online = "online", offline = "offline") {
     offline: [offline.toLowerCase(), "disconnected", "lost", ...(isFlag ? OFF : [])],
   }));
 }
+
+/**
+ * A device that sleeps between its readings leaves its will each time, so no content of that topic counts.
+ * @param {string} topic
+ */
+const sleepersWillAt = topic => willAt(topic).map(will => ({...will, online: [], offline: []}));
 
 /**
  * Corrects a guess by the first rule that fits, and returns undefined if none does.
@@ -157,18 +164,20 @@ const TASMOTA = [
  * @param {string} body
  */
 export function readTasmota(body) {
-  const {ft, t, tp, hn, mac, dn, fn, md, onln, ofln} = parseJson(body);
+  const {ft, t, tp, hn, mac, dn, fn, md, onln, ofln, dslp} = parseJson(body);
+  const id = lineOf(mac).slice(-6);
   const ids = [tp?.[2] ?? "tele", tp?.[1] ?? "stat"].map(prefix => {
     /** @type {Record<string, unknown>} */
-    const words = {prefix, topic: t, hostname: hn, id: lineOf(mac).slice(-6)};
+    const words = {prefix, topic: t, hostname: hn, id};
     return lineOf(ft)
       .replace(/%(prefix|topic|hostname|id)%/g, (_, key) => lineOf(words[key]))
       .replace(/\/$/, "");
   });
   if (!ids.every(isValidTopic)) throw new Error("Its “ft” and “t” do not form a valid topic.");
   const name = [dn, fn?.[0], t].map(one => lineOf(one)).find(one => one && one !== "Tasmota") ?? "";
-  const availability = willAt(`${ids[0]}/LWT`, lineOf(onln ?? "online"), lineOf(ofln ?? "offline"));
-  return makePart("", {ids, name, model: lineOf(`Tasmota ${lineOf(md)}`), availability});
+  const will = `${ids[0]}/LWT`;
+  const availability = dslp ? sleepersWillAt(will) : willAt(will, lineOf(onln ?? "online"), lineOf(ofln ?? "offline"));
+  return makePart("", {ids, name, model: lineOf(`Tasmota ${lineOf(md)}`), client: `DVES_${id}`, availability});
 }
 
 /** @type {Source} */
@@ -201,7 +210,7 @@ function describeTasmota(topic, fields, {partWith}) {
 const SHELLY = [
   [/^sensor\.battery$|\.battery\.percent$/, "Battery", "%", {quantity: "battery"}],
   [/\.battery\.V$/, "Battery voltage", "V", MINOR],
-  [/^(sensor\.|ext_)temperature$/, "Temperature", "°"], // in the unit that the owner has chosen
+  [/^(sensor\.|ext_)temperature$|\.tmp\.value$/, "Temperature", "°"], // in the unit that the owner has chosen
   [/^temperature\.tC$/, "Temperature", "°C"],
   [/^temperature$|\.temperature\.tC$/, "Device temperature", "°C", MINOR],
   [/\.tF$|temperature_f$/, "Temperature in °F", "°F", MINOR],
@@ -232,13 +241,13 @@ const SHELLY = [
 const SHELLY_LATER = /^(.+)\/(?:events\/rpc|status\/([a-z]\w*:\d+|sys|wifi|cloud|mqtt|ble|ws|eth))$/;
 
 /** @type {Source} */
-function describeShelly(topic, fields) {
+function describeShelly(topic, fields, {fieldsAt}) {
   const [, base, rest = ""] = SHELLY_LATER.exec(topic) ?? /^(shellies\/[^/]+)\/(.+)$/.exec(topic) ?? [];
   if (!base || (/^[a-z]+$/.test(rest) && fields.has("") && !base.startsWith("shellies/"))) return undefined;
   const isOnMains = [...fields].some(([field, sample]) => field.endsWith("external.present") && sample === "true");
   const values = (rest === "sensor/gas" ? [guessValue(topic, "", "")] : guessValues(topic, fields)).flatMap(guess => {
     const whole = [...rest.split("/"), guess.field.replace(/^params\./, "")].filter(Boolean).join(".");
-    if (/(^|\.)(id|ts|minute_ts)$|by_minute|^events|^info\.(?!bat\.value)/.test(whole)) return [];
+    if (/(^|\.)(id|ts|minute_ts)$|by_minute|^events|^info\.(?!(bat|thermostats.*tmp)\.value)/.test(whole)) return [];
     const [channel = ""] = /[.:]\d+(?=\.|$)/.exec(whole) ?? [];
     const number = Number(channel.slice(1));
     const path = whole.replace(channel, "");
@@ -247,11 +256,14 @@ function describeShelly(topic, fields) {
     if (number > 0) value.name += ` ${number < 100 ? number + 1 : number}`; // add-ons begin at 100
     return [isOnMains && value.quantity === "battery" ? {...value, quantity: "", ...MINOR} : value];
   });
+  const sleeps =
+    ["sensor/battery", "status/devicepower:0"].some(end => fieldsAt(`${base}/${end}`).length > 0) ||
+    fieldsAt(`${base}/events/rpc`).some(field => field.startsWith("params.devicepower:"));
   return makePart(base, {
     name: lineOf(base.replace(/^shellies\//, "")),
     model: "Shelly",
     values,
-    availability: willAt(`${base}/online`),
+    availability: (sleeps ? sleepersWillAt : willAt)(`${base}/online`),
   });
 }
 

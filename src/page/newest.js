@@ -23,6 +23,8 @@ import {count} from "./words.js";
 
 export const POINTS = "$influx/";
 const REQUESTS_AT_ONCE = 5; // a browser opens six connections to a host
+const STATE_BYTES_MAX = 64000;
+const STATES_AT_ONCE = 16; // the bodies of one answer share 1 MiB
 const LISTED_MAX = 200000;
 const KEEP_MS = 10000; // for the result of a costly request
 const KEEP_MS_EACH_SERIES = 5;
@@ -146,6 +148,11 @@ async function addEarlier(message, signal) {
  */
 export async function readNewest(topics, signal) {
   const found = await readValues(topics, signal, REQUESTS_AT_ONCE);
+  const cut = [...found.keys()].filter(
+    topic => found.get(topic).wholeBytes <= STATE_BYTES_MAX && /^\s*[{[]/.test(found.get(topic).body),
+  );
+  while (cut.length > 0)
+    for (const [topic, message] of await readValues(cut.splice(0, STATES_AT_ONCE), signal)) found.set(topic, message);
   if (kept.size > KEPT_MAX) kept.clear();
   for (const [topic, message] of found) {
     if (topic.startsWith(POINTS)) message.time = new Date(message.meta?.["time-ns"] / 1e6).toJSON() ?? message.time;

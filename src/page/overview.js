@@ -3,17 +3,16 @@
 // A card that the user may not see stays hidden, and a card whose source fails counts as a problem, never as "all right".
 // Nor is everything all right if a check has left something out, or if the user's rights hide a part of the broker.
 
-import {alarmCheck, deviceCheck} from "./attention.js";
+import {alarmCheck, allGaps, byUrgency, clientCheck, deviceCheck} from "./attention.js";
 import {Board} from "./board.js";
 import {listBoards, ownBoard} from "./board_store.js";
-import {events, nameOf, mayList, rights} from "./broker.js";
+import {events, nameOf, mayList, rights, seesAll} from "./broker.js";
 import {cluster, judgeBrokers} from "./cluster.js";
 import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
-import {CLIENTS_MAX, findLost, findRefused, readClients} from "./devices.js";
 import {readRates} from "./disk.js";
 import {button, count, fill, find, hashOf, link, make, many, repeat, setText, visible} from "./words.js";
 
-const LOOK_MS = 3000, LOOK_MS_EACH_CLIENT = 3, SHOWN = 4, URGENT = 3, SHOWN_MAX = 200, NAME_MAX = 200;
+const LOOK_MS = 3000, SHOWN = 4, URGENT = 3, SHOWN_MAX = 200, NAME_MAX = 200;
 
 class Card {
   constructor(id) {
@@ -26,7 +25,7 @@ class Card {
   }
 
   get problems() {
-    return [...this.problemsOf.values()].flat().sort((a, b) => (b.time ?? "").localeCompare(a.time ?? ""));
+    return [...this.problemsOf.values()].flat().sort((a, b) => byUrgency(a, b) || (b.time ?? "").localeCompare(a.time ?? ""));
   }
 
   /** Sets the problems that one check has found. Without any problem, the card shows the sentence `calm` and the findings in `facts`. */
@@ -54,13 +53,12 @@ const alarms = new Card("card-alarms"), devices = new Card("card-devices"), conn
 const disk = new Card("card-disk"), brokers = new Card("card-brokers");
 const cards = [alarms, devices, connectors, disk, brokers];
 const unanswered = new Set(); // the checks that have no result yet
-let run, board, isLost = false, clientsGap = "";
-
-const seesAll = () => rights.admin || rights.viewer;
+let run, board, isLost = false;
 
 function paintVerdict() {
   const problems = cards.reduce((sum, card) => sum + card.problems.length, 0), mayCheck = cards.some(card => !card.element.hidden);
-  const gaps = [...deviceCheck.gaps, clientsGap].filter(Boolean).join(" ");
+  const blind = connectorsOf(cluster).filter(one => one.topics_without_value > 0 && !alarmCheck.on.some(({alarm}) => alarm === one.name));
+  const gaps = [...allGaps(), ...blind.slice(0, URGENT).map(one => `The alarm “${one.name}” gets no usable value.`)].join(" ");
   const calm = gaps ? ["warn", "Not everything could be checked"] : ["", seesAll() ? "Everything is all right" : "No problems in what you may see"];
   setText(find("unchecked"), gaps);
   const [kind, words] = isLost ? ["bad", "No broker answers"] : problems > 0 ? ["bad", `${many(problems, "thing")} ${problems === 1 ? "needs" : "need"} your attention`] :
@@ -89,18 +87,11 @@ function describeQuietAlarms() {
 const ALL_ONLINE = "No device is known to be offline.";
 
 function showAttention() {
-  for (const [card, check, calm] of [[alarms, alarmCheck, describeQuietAlarms()], [devices, deviceCheck, ALL_ONLINE]]) {
+  for (const [card, check, calm] of [[alarms, alarmCheck, describeQuietAlarms()], [devices, deviceCheck, ALL_ONLINE], [devices, clientCheck, ALL_ONLINE]]) {
     if (check.failure === undefined) continue;
     unanswered.delete(check);
     card.set(check, [...check.findings, ...check.failure ? [failed(check.failure)] : []], calm);
   }
-}
-
-async function checkClients(signal) {
-  const clients = await readClients(signal), refused = rights.admin ? await findRefused(clients, signal) : [];
-  clientsGap = clients.length >= CLIENTS_MAX ? `Only ${count(CLIENTS_MAX)} clients are checked.` : "";
-  devices.set(checkClients, [...refused, ...findLost(clients).filter(lost => !refused.some(one => one.name === lost.name))], ALL_ONLINE);
-  return Math.max(LOOK_MS, clients.length * LOOK_MS_EACH_CLIENT);
 }
 
 async function checkDisk(signal) {
@@ -166,9 +157,8 @@ for (const type of ["lost", "found"]) events.addEventListener(type, () => {
 export function show() {
   hide();
   const {signal} = run = new AbortController(), mayMonitor = () => rights.monitor;
-  if (rights.monitor) unanswered.add(checkCluster);
+  if (rights.monitor) unanswered.add(checkCluster).add(clientCheck);
   if (mayList()) unanswered.add(alarmCheck).add(deviceCheck);
-  keepChecking(devices, checkClients, mayMonitor, signal);
   keepChecking(disk, checkDisk, mayMonitor, signal);
   checkCluster();
   showAttention();

@@ -25,8 +25,8 @@ import {bytes, count, now} from "./words.js";
 
 const ANNOUNCEMENTS_MAX = 20000;
 const SAMPLES_MAX = 10000;
-const UNLOGGED_MAX = 1000; // written topics without messages, which take a query
-const UNLOGGED_AGE_MS_MAX = 30 * 86400000; // an older series is history, and no device
+const UNLOGGED_MAX = 5000; // written series without messages, which take a query
+const UNLOGGED_AGE_MS_MAX = 30 * 86400000; // an older series is history, and not a device
 const FIELDS_MAX = 200;
 const BYTES_MAX = 256000;
 const MATCH_STEPS_MAX = 2000; // for one filter
@@ -52,6 +52,8 @@ export const samples = new Map();
 export let matches = new Map();
 /** Grows with each change that may alter a description. */
 export let revision = 0;
+/** The announced topics that have messages. */
+let heard = "";
 
 /** @param {string} topic */
 const formatOf = topic => FORMATS.find(({form}) => form.test(topic));
@@ -168,6 +170,9 @@ function findAnnounced() {
     if (topic !== before.get(filter)) revision++;
     topics.add(topic);
   }
+  const heardBefore = heard;
+  heard = [...topics].filter(topic => catalog.topics.has(topic)).join("#");
+  if (heard !== heardBefore) revision++;
   return topics;
 }
 
@@ -226,18 +231,20 @@ export async function survey(wanted) {
     4 * Number(isChosen(path)) +
     2 * Number(!path.startsWith("$") || path.includes("/entity_id=")) +
     Number(samples.has(path));
-  const limit = (/** @type {Listed[]} */ all, /** @type {number} */ most) =>
-    all.length <= most
-      ? all
-      : all
-          .map(({path, lsn}) => ({path, lsn, urgency: urgencyOf(path)}))
-          .sort((a, b) => b.urgency - a.urgency || b.lsn - a.lsn)
-          .slice(0, most);
+  /** @type {(all: Listed[], room: number, sizeOf: (path: string) => number) => Listed[]} */
+  const limit = (all, room, sizeOf) =>
+    all
+      .map(({path, lsn}) => ({path, lsn, urgency: urgencyOf(path)}))
+      .sort((a, b) => b.urgency - a.urgency || b.lsn - a.lsn)
+      .filter(({path}) => (room -= sizeOf(path)) >= 0);
   const logged = topics.filter(mayHaveValues);
   const unlogged = [...written.topics]
     .filter(([path, {until}]) => !catalog.topics.has(path) && (now() - until < UNLOGGED_AGE_MS_MAX || isChosen(path)))
     .map(([path, {until, fields}]) => ({path, lsn: until + fields.length}));
-  await readSamples([...limit(logged, SAMPLES_MAX), ...limit(unlogged, UNLOGGED_MAX)]);
+  await readSamples([
+    ...limit(logged, SAMPLES_MAX, () => 1),
+    ...limit(unlogged, UNLOGGED_MAX, path => written.topics.get(path)?.fields.length ?? 1),
+  ]);
   const total = logged.length + unlogged.length + Math.max(0, catalog.total - catalog.TOPICS_MAX);
   if (announcements.length > ANNOUNCEMENTS_MAX)
     return `Only ${count(ANNOUNCEMENTS_MAX)} announcements and names are read.`;

@@ -35,7 +35,9 @@ function paint() {
   const shown = links.filter(link => isWanted[link.hash] || link.ariaCurrent);
   const others = links.filter(link => !shown.includes(link));
   const focused = links.find(link => link === document.activeElement);
+  const isSame = shown.length === tabs.children.length;
   arrange(tabs, shown);
+  if (!isSame) tabs.scrollLeft = shown.at(-1)?.ariaCurrent ? tabs.scrollWidth : 0; // a phone has room for five
   arrange(menu.lastElementChild, others);
   focused?.focus({preventScroll: true});
 }

@@ -74,6 +74,15 @@ export function describe(value, text, time = "") {
 export const mayAlert = ({quantity, states}) =>
   quantity === "battery" || [...states.values()].some(state => state.isTrouble);
 
+/**
+ * Returns whether a device disconnects between its readings.
+ * @param {Device} device
+ */
+export const isSleeper = ({availability}) => availability.some(will => will.offline.length === 0);
+
+/** @param {Device} device */
+export const clientIdOf = ({client, original}) => client ?? original.name.split("/").at(-1);
+
 /** @param {Shown} shown */
 export const withUnit = ({text, unit}) => (unit && unit !== "°" ? `${text} ${unit}` : text + unit);
 

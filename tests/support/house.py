@@ -54,6 +54,7 @@ DEMO_VIEWS = {
     "board": ("#boards/home", "#boards:has(.tile.trouble):has(.tile.stale):has(.curve) .bars"),
     "wall": ("#boards/home?wall=1", ".wall #boards:has(.tile.trouble):has(.curve) .bars"),
     "devices": ("#devices", ".device.trouble"),
+    "device": ("#device/tele/washer/SENSOR", "#device .curve"),
     "alarms": ("#alarms", ".alarm.trouble > details summary"),
     "year": ("#charts?topic=zigbee2mqtt/Heat pump&field=energy&per=month&since=last-year", "#charts .bars"),
     "door": ("#topic/zigbee2mqtt/Front door?since=7d", "#topic .plot .off"),

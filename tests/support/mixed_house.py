@@ -45,6 +45,9 @@ MESSAGES = [
     ("stat/washer/STATUS10", {"StatusSNS": {"ENERGY": {"Power": 1}}}),
     ("shellies/shellyht-0A0B0C/sensor/temperature", 12.5),
     ("shellies/shellyht-0A0B0C/sensor/battery", 3),
+    ("shellies/shellyht-0A0B0C/online", False),
+    ("shellies/gas/sensor/gas", "mild"),
+    ("smoke/status/smoke:0", {"id": 0, "alarm": True, "mute": False}),
     ("shellies/pump/relay/1", "on"),
     ("shellies/pump/relay/1/energy", 6000),
     ("shellies/pump/online", False),
@@ -66,6 +69,8 @@ MESSAGES = [
     ("homie/5/cistern/$description", TANK),
     ("homie/5/cistern/$state", "sleeping"),
     ("homie/5/cistern/tank/fill", 900),
+    ("homie/5/cistern/$alert/pump", "The pump is dry"),
+    ("inverter", {"log": "x" * 60000, "power": 5}),
     ("shed/temperature", "nan"),
     ("shed/battery", 3.7),
     ("shed/rain", 2),
@@ -88,6 +93,9 @@ CARDS = {
     "pump": {"Switch 2": "On", "Energy 2": "100 Wh"},
     "dryer": {"Switch": "On", "Power": "8.5 W", "Energy": "70 Wh"},
     "shellyplusht-0d0e0f": {"Temperature": "20.5 °C", "Battery": "2 %"},
+    "gas": {"Gas": "Detected"},
+    "smoke": {"Smoke": "Detected"},
+    "inverter": {"Power": "5 W"},
     "usb": {},
     "Pool": {"Warmth": "26 °C"},
     "Cistern": {"Water": "900 L"},
@@ -116,7 +124,8 @@ def retain(broker, messages):
 
 def write(broker, lines, database="home"):
     body = "".join(f"{line} {int(time.time()) - 5}\n" for line in lines)
-    assert broker.http("POST", f"/write?db={database}&precision=s", body.encode(), timeout=120).status == 204
+    answer = broker.http("POST", f"/write?db={database}&precision=s", body.encode(), timeout=120)
+    assert answer.status == 204, answer.body
 
 
 def fill(broker):

@@ -275,7 +275,7 @@ def test_the_dialog_names_the_statistics_and_can_keep_them(counting: Broker) -> 
     with Page(counting.url("/#topics")) as page:
         page.click("#tree .level:text-is('home')")
         for question, keeps in ("2 messages", True), ("no messages to delete. But these statistics", False):
-            page.click(".menu summary:visible")
+            page.click("main .menu summary:visible")
             page.click(".actions button:visible:has-text('Delete')")
             page.wait("#removal-text", question)
             page.wait("#removal-series", "home/hall#<b>t</b>")

@@ -224,7 +224,7 @@ def test_keyboard_alone(broker):
         assert page.text("#topic-name") == "home/hall/lamp"
         assert "home" in page(press % '["ArrowLeft", "ArrowLeft"]' + at)
         assert page("return page.locator('#tree > div').count()") == 1
-        assert page(press % (["Tab"] * 5) + at) == "Chart"
+        assert page(press % (["Tab"] * 7) + at) == "Chart"
         assert page(press % ["Tab", "Tab", "Tab", "Enter", "Tab", "Tab"] + at) == "publish-body"
         page("await page.keyboard.type('on'); " + press % '["Enter"]')
         page.wait("#topic-log .body", "on")

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from support import mqtt
 from support.browser_page import PHONE, Page
 from support.cluster import free_ports, wait_for
 from support.house import HOSTILE, add_user, announcement, publish_all, publish_lines, save_board
@@ -38,6 +39,11 @@ def test_each_view_names_the_troubles(cluster, tmp_path):
         page.wait("#topic-troubles li:only-child", "offline for")
         broker.publish("rooms/shed/availability", "online")
         page.wait("#attention", "1 device in trouble")
+        with mqtt.Wire(broker) as wire:
+            wire.connect(b"shed")
+        page.go("#boards/home?wall=1")
+        page.wait("#wall-troubles li:has-text('rooms/shed')", "connection lost")
+        page.wait(".tile.stale:nth-child(2)", "offline for")
 
         add_user(broker, "guest", subscribe=["floor/3", "$alarms/leak/floor/3", "$boards/#"])
         add_user(broker, "anonymous")
@@ -49,12 +55,17 @@ def test_each_view_names_the_troubles(cluster, tmp_path):
         page.wait("#wall-troubles li:only-child", "Water 3")
 
 
-def test_a_partial_look_is_not_all_right(broker):
-    """Broken if the overview reassures its reader although the oldest will, which it has not read, says "offline"."""
-    for first in range(0, 5001, 500):
+def test_a_partial_look_is_not_all_right(cluster, tmp_path):
+    """Broken if the overview reassures its reader although an alarm is blind, or an unread will says "offline"."""
+    (tmp_path / "conf").write_text('[alarm "warm"]\ntopic = probe\nwhen = value() > 5\n')
+    [broker] = cluster.make(1, args=["--config", str(tmp_path / "conf")])
+    wait_for(lambda: broker.cluster()["connectors"][0]["state"] == "up", 30, "the alarm")
+    broker.publish("probe", "nan")
+    for first in range(0, 10001, 500):
         publish_all(broker, [(f"d{i}/LWT", "Online" if i else "Offline") for i in range(first, first + 500)])
     with Page(broker.url("/")) as page:
-        page.wait("#unchecked", "has left out 500 topics", timeout=60)
+        for words in ("has left out 5,500 topics", "Only 10,000 of 10,501 topics", "“warm” gets no usable value"):
+            page.wait("#unchecked", words, timeout=60)
         page.wait("#verdict", "Not everything could be checked")
 
 

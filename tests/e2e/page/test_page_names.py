@@ -32,12 +32,14 @@ def test_devices_lists_the_whole_house(cluster):
         page.wait(".device")
         assert page(READ_CARDS) == mixed_house.CARDS
         names = "return page.locator('.device.%s h2').allTextContents()"
-        assert page(names % "trouble") == ["Lock 2", "shellyht-0A0B0C", "shellyplusht-0d0e0f", "Sink"]
+        urgent, low = ["Cistern", "gas", "Sink", "smoke"], ["Lock 2", "shellyht-0A0B0C", "shellyplusht-0d0e0f"]
+        assert page(names % "trouble") == urgent + low
         assert page(names % "stale") == ["Chest", "Pool", "pump", "shed"]
         page.check()
+        page.wait("#attention", "11 devices in trouble")
         page.go("#charts")
         page.fill("#find-series", "ds18b20")
-        page.wait("#series-found li:only-child", "-2.5 °F")
+        page.wait("#series-found li:only-child", "-2.5 °F · offline")
         page.fill("#find-series", "grid import")
         page.click("#series-found li:only-child label:has-text('700 kWh')")
         page.wait(".legend .as-meter", "Grid import")
@@ -107,23 +109,31 @@ def test_names_follow_rights_and_bad_ones_hide_nothing(cluster):
                 [
                     None,
                     {"friendly_name": "a/#", "definition": {}},
-                    {"friendly_name": HOSTILE, "definition": {"exposes": [None, {"property": "p", "access": odd}]}},
+                    {
+                        "friendly_name": HOSTILE,
+                        "definition": {
+                            "exposes": [None, {"property": "p", "access": odd}, mixed_house.expose("numeric", "q")]
+                        },
+                    },
                 ],
             ),
             ("open/h/$description", {"name": odd, "root": "+", "nodes": 1}),
             ("open/h/n/p", 4),
+            ("open/2/" + HOSTILE, {"q": 1}),
+            ("tasmota/discovery/2/config", {"dn": "Lodger", "t": "x", "ft": "%prefix%/%topic%/"}),
+            ("homeassistant/sensor/x/config", {"name": "Lodger", "stat_t": "private"}),
             ("private", 5),
             ("$names/private", {"name": "Lodger", "room": "Lodger", "fields": {"": {"name": "Lodger"}}}),
         ],
     )
     write(broker, ['W,domain=sensor,entity_id=x friendly_name_str="Lodger",value=1'])
-    add_user(broker, "anonymous", subscribe=["open/#", "tasmota/#", "$names/#"])
+    add_user(broker, "anonymous", subscribe=["open/#", "tasmota/#", "homeassistant/#", "$names/#"])
     with Page(broker.url("/#devices")) as page:
         page.wait("#devices-rejected", f"{len(bad)} announcements")
         assert page(READ_CARDS) == {
             "open/a": {"Value": "1"},
             "open/c": {HOSTILE: "2"},
-            HOSTILE: {},
+            HOSTILE: {"Q": "1"},
             "open/h": {"P": "4"},
         }
         assert page.text("#devices-note") == "" and page.texts("img") == []
@@ -187,15 +197,15 @@ def test_the_rules_of_home_assistant(broker):
 
 
 @pytest.mark.long
-def test_written_series_are_found_among_many(cluster):
+def test_written_series_are_found_among_many(cluster, tmp_path):
     """Broken if the search, Devices or `history --list` lacks written series that have no messages, or needs the right to #."""
-    [broker] = cluster.make(1, args=STATISTICS)
+    (tmp_path / "a.conf").write_text('[topic "$influx/home/#"]\nmessages = no\n')
+    [broker] = cluster.make(1, args=[*STATISTICS, "--config", str(tmp_path / "a.conf")])
     fields = ",".join(f"f{i}={i}" for i in range(50))
-    write(broker, [f"cpu,host=h{i} {fields}" for i in range(1000)])
+    write(broker, [f"cpu{i % 2},host=h{i} {fields}" for i in range(1000)])
     write(broker, [*mixed_house.POINTS, 'zone,it\'s=a/"b" depth=7'])
     wait_for_series(broker, "$influx/home/autogen/zone/%23")
     assert "--topic '$influx/#'" in broker.cli("history", "--list").stderr
-    assert broker.cli("delete", "--topic", "$influx/#", "--messages-only", "--yes").returncode == 0
     add_user(broker, "reader", subscribe=["$influx/home/#"])
     add_user(broker, "anonymous")
     with Page(broker.url("/#charts")) as page:

@@ -138,7 +138,7 @@ def test_the_tree_shows_the_values_that_matter(broker):
         page.open_tab("Topics")
         page.wait("#tree .newest", "21.5")
         assert page.texts("#tree .newest") == [headline for _, headline in cases.values()]
-        assert {url.count("topic=") for url in page("return asked") if "/latest" in url or "/retained" in url} == {len(cases)}
+        assert {url.count("topic=") for url in page("return asked") if "inverter" in url} == {len(cases)}
         publish_all(broker, [("inverter", '{"value":7}')])
         page.wait("#tree .newest:text-is('7')")
         page("await page.setViewportSize({width: 2400, height: 900})")
@@ -161,7 +161,7 @@ def test_a_subtree_is_searched_cleared_and_deleted(broker):
     publish_all(broker, [("z/../cart", "dots")])
 
     def ask(action, question):
-        page.click(".menu summary:visible")
+        page.click("main .menu summary:visible")
         page.click(f".actions button:visible:has-text('{action}')")
         page.wait("#removal-text", question)
 
