@@ -48,8 +48,8 @@ struct expression {
     char                        section[LABEL_BYTES], option[SECTION_NAME_BYTES_MAX + 1];
 };
 
-/* All expressions share one database, because opening one costs several times as much as compiling
- * an expression, and a reload may compile thousands.  Only the main thread uses it. */
+/* All expressions share one database, because a reload may compile thousands of them while
+ * publishers wait.  Only the main thread uses the database. */
 static struct shared_database {
     sqlite3           *db;
     struct expression *compiling, *running;

@@ -29,8 +29,7 @@ applied_find(struct statistics *st, const struct deletion *d)
     return is_from_backup || has_row(st, ~(int64_t)d->id) ? DELETION_RETURNED : DELETION_NEW;
 }
 
-/* Only the rows that differ are written, since a set of thousands changes one deletion at a time.
- */
+/* A set of thousands changes one deletion at a time, so only the rows that differ are written. */
 void
 applied_note(struct statistics *st, const struct deletions *set)
 {

@@ -215,7 +215,7 @@ SCENARIO(without_the_option_only_the_status_tells)
     char since[40] = "";
     start_with_alarm(1, WARM);
     report("room/1", COLD, 2);
-    strncat(since, reported(A, "last_value_time"), sizeof since - 1);
+    snprintf(since, sizeof since, "%s", reported(A, "last_value_time"));
     expect_text(reported(A, "topics_without_value"), "0");
     report("room/1", DEAD, 30);
     report("room/2", COLD, 2);
