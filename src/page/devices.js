@@ -113,16 +113,17 @@ function hasSentSince(availability) {
 const snapshot = new Snapshot();
 let findingsByKey = new Map(), absentTopics = new Map(), lostTopics = new Map(); // of the last look
 
+const isWatched = value => mayAlert(value) || value.expireMs < Infinity;
 const keyOf = (device, topic) => device ? `device ${device.id}` : `topic ${topic}`;
 const offlineInWords = (time, topic) => `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`;
 
 /** Returns what a device says about itself, as {alert, isUrgent, absence, time}. One value may be unavailable while the others work. */
 function examine(device) {
-  const readings = device.values.map(value => ({value, text: "", ...snapshot.readingOf(value)}));
+  const readings = device.values.filter(isWatched).map(value => ({value, text: "", ...snapshot.readingOf(value)}));
   const alerts = readings.filter(({value}) => mayAlert(value)).map(one => ({...one, shown: describe(one.value, one.text, one.time)})).filter(one => one.shown.isTrouble);
   const alert = [...new Set(alerts.map(({value, shown}) => `${value.name}: ${withUnit(shown)}`))].join(" · ");
   const isUrgent = alerts.some(({value}) => value.quantity !== "battery");
-  const since = deviceOfflineSince(device, snapshot), part = device.values.find(value => !value.isMinor && offlineSince(value, snapshot));
+  const since = deviceOfflineSince(device, snapshot), part = device.availability.length > 1 && device.values.find(value => !value.isMinor && offlineSince(value, snapshot));
   const expired = readings.find(({value, time}) => isExpired(value, time));
   if (since) return {alert, isUrgent, time: since, absence: offlineInWords(since, device.availability.find(one => snapshot.readingOf(one)?.time === since)?.topic)};
   if (part) return {alert, isUrgent, time: offlineSince(part, snapshot), absence: `${part.name}: ${offlineInWords(offlineSince(part, snapshot))}`};
@@ -145,7 +146,7 @@ async function findQuiet(listed) {
 /** Returns the `findings`, one for each device, and as `gaps` the sentences that say what it has not looked at. */
 export async function findByTopics(signal) {
   const listed = devices, unlisted = shortfall, availability = listed.flatMap(device => device.availability), described = new Set(availability.map(one => one.topic));
-  const watched = listed.flatMap(device => device.values).filter(value => mayAlert(value) || value.expireMs < Infinity);
+  const watched = listed.flatMap(device => device.values).filter(isWatched);
   await Promise.all([catalog.load(), snapshot.update([...watched, ...availability], signal)]);
   const wills = catalog.usedLast(node => AVAILABILITY.test(node.path) && !described.has(node.path), Infinity), unreadWills = wills.splice(AVAILABILITY_MAX).length;
   const {found: offline} = await readOffline(wills), {silent, unread} = await findSilent(), quiet = await findQuiet(listed);

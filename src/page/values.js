@@ -24,9 +24,10 @@ const DECIMALS = [0, 1, 2, 3, 4, 5, 6].map(
 function contentOf({translate}, text) {
   let content = text;
   try {
-    if (!/^[[{\d-]/.test(text)) content = JSON.parse(text); // a long id keeps all its digits
+    // A long id keeps all its digits. An exception for each plain "online" would slow down a large house.
+    if (/^("|true$|false$|null$)/.test(text)) content = JSON.parse(text);
   } catch {
-    // A plain body such as ON is not JSON.
+    // A plain body may begin with a quote.
   }
   return translate?.(/^-?[\d.]+$/.test(text) ? Number(text) : content) ?? String(content);
 }
