@@ -9,10 +9,12 @@
 #include "core/gossip/gossip.h"
 
 #include "base/check.h"
+#include "base/mem.h"
 #include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_erased.h"
+#include "core/types/types_points.h"
 
 bool
 link_takes_long(const struct gossip_link *l)
@@ -58,9 +60,34 @@ takes_erased(const struct gossip_link *l, const struct batch *b)
     return l->peer.capabilities & CAN_ERASE && batch_is_valid(b);
 }
 
+/* An older broker may join while the log has packed writes, and would take them for empty.  If they
+ * arrive as expired messages, it fetches their readings from its peers. */
+static struct batch *
+expire_packed_writes(struct out *out, struct batch *b)
+{
+    struct msg *msg = NULL;
+    for (uint32_t i = 0; i < b->count; i++) {
+        if (points_write_filter(b->msg[i].topic, b->msg[i].headers).n == 0)
+            continue;
+        if (!msg)
+            msg = memcpy(mem_new(b->count * sizeof *msg), b->msg, b->count * sizeof *msg);
+        msg[i] = (struct msg){.topic  = b->msg[i].topic,
+                              .digest = b->msg[i].digest,
+                              .flags  = MSG_ERASED | MSG_EXPIRED | MSG_NAMED};
+    }
+    if (!msg)
+        return b;
+    b = batch_with_messages(b, msg);
+    mem_free(msg);
+    out_drop(out, b);
+    return b;
+}
+
 struct batch *
 link_fit(const struct gossip *g, struct gossip_link *l, struct out *out, struct batch *b)
 {
+    if (!(l->peer.capabilities & CAN_0_5_0))
+        b = expire_packed_writes(out, b);
     if (batch_is_long(b) ? try_send_large(&g->cuts[l->member], l, b)
                          : !has_replaced(b) || takes_erased(l, b))
         return b;

@@ -73,6 +73,7 @@ def test_uncounted_writes_obey_rights_and_deletions(cluster):
 
 
 @pytest.mark.ci
+@pytest.mark.loopback_only
 @pytest.mark.parametrize(
     "text, is_refused, words",
     [
@@ -103,21 +104,20 @@ def test_a_shared_alarm_that_waits_for_points_is_named(cluster):
 
 
 @pytest.mark.ci
-def test_lines_stay_messages_beside_an_earlier_release(cluster):
-    ports = free_ports(2)
-    cluster.write_peers(ports)
-    new = cluster.add(ports[0], args=["--readings", "10y", *configure(cluster)]).start(ready=False)
-    old = Versioned(build("08899128"), cluster.folder, ports[1])
+def test_an_earlier_release_that_joins_gets_all_points(cluster):
+    new = start(cluster, *configure(cluster))
+    write(new, f"m v=0 {OLD - 1}")
+    old = Versioned(build("08899128"), cluster.folder, free_ports(1)[0])
+    cluster.write_peers([new.port, old.port])
     old.args = ["--readings", "10y"]
     cluster.brokers.append(old)
     old.start()
-    new.wait_ready()
     cluster.wait_linked()
     write(new, f"m v=1 {OLD}")
-    wait_for(lambda: select(old, "SELECT v FROM m") == [[OLD, 1]])
+    wait_for(lambda: select(old, "SELECT v FROM m") == [[OLD - 1, 0], [OLD, 1]], 60)
     old.stop()
     write(new, "m v=2")
-    assert new.sqlite(WRITES) == [] and "older release" in new.cluster()["statistics"]["warning"]
+    assert len(new.sqlite(WRITES)) == 1 and "older release" in new.cluster()["statistics"]["warning"]
 
 
 @pytest.mark.long
