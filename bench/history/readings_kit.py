@@ -56,6 +56,7 @@ def open_broker(folder: Path, args: list[str], program: str = BIN, env: Any = No
     (folder / "data").mkdir(parents=True, exist_ok=True)
     broker = Broker(folder, free_ports(1)[0], args=[*args, "--data", "data"], env=env, program=program)
     broker.data = str(folder / "data")
+    broker.db = str(folder / "data" / "broker.db")
     try:
         broker.start(ready=False).wait_ready(120)
         yield broker

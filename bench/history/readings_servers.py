@@ -7,6 +7,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 from pathlib import Path
 
 from support import charts, influx
@@ -68,16 +69,23 @@ def make_requests() -> list[tuple[int, str]]:
     ]
 
 
-def write_hosts(http: Http, lines: str) -> None:
-    """Neither server compresses across requests or series, so all hosts can have the same values."""
-    for host in range(HOSTS):
-        influx.write(http, [lines.replace("HOST", f"server{host}")])
+def write_hosts(hosts: list[HTTPConnection], lines: str) -> None:
+    """All hosts write at once.  Neither server compresses across requests, so they can send the same values."""
+    for i, host in enumerate(hosts):
+        host.request("POST", "/write?db=telegraf", lines.replace("HOST", f"server{i}").encode())
+    for host in hosts:
+        with host.getresponse() as answer:
+            assert answer.status == 204, answer.read()
+
+
+def connect_hosts(port: int) -> list[HTTPConnection]:
+    return [HTTPConnection("127.0.0.1", port, timeout=600) for _ in range(HOSTS)]
 
 
 def read_costs(pid: int, quiet_s: float) -> list[float]:
     """Waits until the process is idle.  Returns its written GB and its processor minutes."""
     before = -1.0
-    while (seconds := processor_seconds(pid)) - before > 0.02 * quiet_s:
+    while (seconds := processor_seconds(pid)) - before > 0.01 * quiet_s:
         before = seconds
         pause(quiet_s)
     return [int(Path(f"/proc/{pid}/io").read_text().split("wchar:")[1].split()[0]) / 1e9, seconds / 60]
@@ -95,8 +103,9 @@ def run_influxdb(folder: Path, requests: list[tuple[int, str]]) -> list[float]:
         pid = int(subprocess.check_output(["pgrep", "--parent", str(os.getpid()), "influxd"]))
         totals = []
         for part in requests[:1], requests[1:]:
+            hosts = connect_hosts(http.conn.port)
             for _, lines in part:
-                write_hosts(http, lines)
+                write_hosts(hosts, lines)
             totals.append([*read_costs(pid, 7), sum(path.stat().st_size for path in folder.rglob("*.tsm")) / 1e9])
         return scale_to_day(http, pid, *totals)
 
@@ -112,15 +121,19 @@ def run_hearsay(folder: Path, requests: list[tuple[int, str]]) -> list[float]:
         clock.sleep(max(0, to_s - int(time.time()) - clock.wrong - clock.slept))
 
     options = [*READINGS, "--config", "hearsay.conf"]
-    with open_broker(folder, options, env=clock.env) as broker, Http(broker.port, timeout=120) as http:
+    with open_broker(folder, options, env=clock.env) as broker:
         totals = []
-        for part, minutes in (requests[:1], [0.5]), (requests[1:], [61, 66, 71, 121, 126, 131]):
+        for part, minutes in (requests[:1], [0.5]), (requests[1:], [60.5, 66, 121, 126]):
+            hosts = connect_hosts(broker.port)
             for at, lines in part:
                 move_clock(at)
-                write_hosts(http, lines)
+                write_hosts(hosts, lines)
+                if at % 1800 == 2 * INTERVAL_S:  # a real clock would leave time for the commit
+                    read_costs(broker.pid, 3)
+                    hosts = connect_hosts(broker.port)
             for minute in minutes:
                 move_clock(START_S + int(60 * minute))
-                costs = read_costs(broker.pid, 1.2)
+                costs = read_costs(broker.pid, 3)
             [pages] = broker.sqlite("SELECT page_count - freelist_count FROM pragma_page_count, pragma_freelist_count")
             totals.append([*costs, (4096 * int(pages) + broker.metric("statistics_bytes")) / 1e9])
         with Http(broker.port, timeout=120) as fresh:

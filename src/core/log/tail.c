@@ -4,9 +4,10 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
+#include "core/types/types_points.h"
 #include "core/types/types_replaced.h"
 
-enum { CAP_MIN = 64 };
+enum { CAP_MIN = 64, POINTS_BYTES_MAX = 4 << 20 };
 
 void
 tail_init(struct tail *t, uint64_t lsn_end, size_t bytes_max)
@@ -97,6 +98,9 @@ grow(struct tail *t)
 struct tail_item *
 tail_push(struct tail *t, struct batch *b, bool late)
 {
+    /* No subscriber reads imports and packed writes, so they must not make a large tail larger. */
+    if (t->bytes > POINTS_BYTES_MAX && b->count > 0 && str_eq(b->msg->topic, STR(POINTS_TOPIC)))
+        tail_trim(t, t->bytes - batch_bytes(b));
     if (t->count == t->cap)
         grow(t);
     blob_keep(b);

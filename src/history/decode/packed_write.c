@@ -83,12 +83,18 @@ packed_write_seal(struct write_packer *w, struct buf *body)
         return;
     buf_reset(&w->scratch);
     varint_append_text(&w->scratch, buf_str(&w->names));
-    buf_append(&w->scratch, buf_str(&w->values));
-    uLongf   bytes = compressBound(w->scratch.n);
-    uint8_t *room;
-    CHECK(buf_room(body, bytes, &room) == ERR_OK);
-    CHECK(compress2(room, &bytes, w->scratch.p, w->scratch.n, Z_BEST_SPEED) == Z_OK);
-    buf_grew(body, bytes);
+    z_stream z = {.next_in   = w->scratch.p,
+                  .avail_in  = (uInt)w->scratch.n,
+                  .avail_out = (uInt)(compressBound(w->scratch.n) + compressBound(w->values.n))};
+    CHECK(buf_room(body, z.avail_out, &z.next_out) == ERR_OK);
+    CHECK(deflateInit(&z, Z_BEST_SPEED) == Z_OK && deflate(&z, Z_BLOCK) == Z_OK);
+    /* Values seldom repeat, so the search for repetitions would only take time. */
+    CHECK(deflateParams(&z, Z_BEST_SPEED, Z_HUFFMAN_ONLY) == Z_OK);
+    z.next_in  = w->values.p;
+    z.avail_in = (uInt)w->values.n;
+    CHECK(deflate(&z, Z_FINISH) == Z_STREAM_END);
+    buf_grew(body, z.total_out);
+    deflateEnd(&z);
     packed_write_discard(w);
 }
 

@@ -277,7 +277,12 @@ put_fields(struct block_coder *c, const struct sample *samples, size_t count, si
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t k = 0; k < samples[i].count; k++) {
             const struct reading *r = &samples[i].reading[k];
-            *end++                  = (struct cell){r, NULL, i, intern_word(&names, r->field)};
+            /* Most samples have the fields of their predecessor. */
+            const struct cell *above =
+                i > 0 && k < samples[i - 1].count ? end - samples[i - 1].count : NULL;
+            bool is_same = above && block_shares_field(r, above->reading);
+            *end++       = (struct cell){r, NULL, i,
+                                   is_same ? above->field_index : intern_word(&names, r->field)};
         }
     struct field *fields = take_scratch(c, names.count, sizeof *fields);
     for (size_t i = readings; i-- > 0;) {

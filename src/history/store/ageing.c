@@ -254,12 +254,8 @@ close_next_hour(struct statistics *st)
         st->change_count++; /* saves the running time of an idle broker */
         return true;
     }
-    int64_t             hour = time_index(step, STEPS_AN_HOUR);
-    struct kept_series *s;
-    for (sqlite3_stmt *q = BIND(st, STEPS_SERIES, hour * STEPS_AN_HOUR, (hour + 1) * STEPS_AN_HOUR);
-         keeper_next(st, q);)
-        if ((s = catalog_by_id(st, sqlite3_column_int64(q, 0))))
-            rows_sum_hour(st, s, hour);
+    int64_t hour = time_index(step, STEPS_AN_HOUR);
+    rows_close_hour(st, hour);
     state->closed_until_ms = (hour + 1) * HOUR_MS;
     tidy_note_day(st, time_index(hour, HOURS_A_DAY));
     return true;

@@ -5,6 +5,7 @@
 #include "base/trace.h"
 
 enum { ID_GRAIN = 1024 }; /* the ranges of an hour are rounded to this, which saves statements */
+enum { BULK_READINGS_MIN = 1024 }; /* a fragment of a bulk (buffer.c) with as many is not merged */
 
 /* ---- writing ---- */
 
@@ -44,7 +45,9 @@ insert_block(struct statistics *st, struct kept_topic *t, struct str block, cons
     }
     if (stage == STAGE_FRAGMENT)
         tidy_note_day(st, day);
-    if (taken < offered || 2 * taken > BLOCK_SAMPLES_MAX || 2 * weight > BLOCK_READINGS_MAX)
+    if (taken < offered || 2 * taken > BLOCK_SAMPLES_MAX || 2 * weight > BLOCK_READINGS_MAX ||
+        (stage == STAGE_FRAGMENT && t->rule.omits_lines && weight >= BULK_READINGS_MIN &&
+         buffer_has_bulk(st)))
         stage = STAGE_FULL;
     sqlite3_stmt *q = BIND(st, BLOCK_ADD, day, t->messages.id, at->ms, at[taken - 1].ms + 1, stage,
                            time_index(newest_ms, DAY_MS), expires_ms < FAR_MS ? expires_ms : 0);

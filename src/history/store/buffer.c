@@ -2,7 +2,11 @@
  *
  * A block with one sample costs 40 bytes and a statement, so samples wait for the next commit, or
  * until the buffer is full.  They wait as varints, which take a tenth of the room of their structs.
- */
+ *
+ * The metrics of servers would make thousands of fragments every 5 minutes, and merging would write
+ * each reading five more times, counting the zeros.  So a *bulk* of points with `messages = no`
+ * waits for half an hour, while the log protects it.  Its blocks are then large enough to stay as
+ * they are. */
 #include "history/store/keeper.h"
 
 #include "base/mem.h"
@@ -14,10 +18,12 @@
 /* The room for each series holds 5 minutes of readings that come every 10 s.  A second fragment in
  * that time would add a third to their bytes. */
 enum { BUFFER_BYTES_MIN = 8 << 20, SERIES_BUFFER_BYTES = 320 };
+enum { BULK_TOPICS_MIN = 500, BULK_SERIES_BUFFER_BYTES = 1200, FLUSHED_AT_ONCE = 200 };
 enum { SAMPLE_NUMBERS = 11, SCALE = 1000 };
 
-/* A reading begins with one of these forms, or with its enum reading_kind. */
-enum { FORM_SCALED = READING_END + 1, FORM_COUNT };
+/* A reading begins with one of these forms, or with its enum reading_kind.  A number follows as the
+ * difference from its base.  FORM_SAME is an integer without such a difference. */
+enum { FORM_SCALED = READING_END + 1, FORM_SAME, FORM_COUNT };
 
 /* ---- the packed form ---- */
 
@@ -64,7 +70,7 @@ take_number(struct str *packed)
 
 /* A field is packed as the series' id minus the topic's id, or else as 0 followed by the name. */
 static void
-pack_reading(struct buf *out, const struct reading *r, const struct kept_series *s)
+pack_reading(struct buf *out, const struct reading *r, const struct kept_series *s, uint64_t *base)
 {
     uint64_t form  = r->kind;
     int64_t  value = r->integer;
@@ -74,20 +80,24 @@ pack_reading(struct buf *out, const struct reading *r, const struct kept_series 
         form                        = back.integer == r->integer ? FORM_SCALED : form;
         value                       = form == FORM_SCALED ? scaled : value;
     }
+    if (form == READING_INTEGER && (uint64_t)value == *base)
+        form = FORM_SAME;
     varint_append(out, (s ? (uint64_t)(s->id - s->topic->messages.id) : 0) * FORM_COUNT + form);
     if (!s)
         varint_append_text(out, r->field);
-    if (r->kind == READING_TEXT)
+    if (form == READING_TEXT) {
         varint_append_text(out, r->text);
-    else if (r->kind != READING_END)
-        varint_append(out, zigzag_encode(value));
+    } else if (form != READING_END && form != FORM_SAME) {
+        varint_append(out, zigzag_encode((int64_t)((uint64_t)value - *base)));
+        *base = (uint64_t)value;
+    }
 }
 
 /* Returns false if the series has been removed in the meantime.  *last is the series of the
  * previous reading. */
 static bool
 unpack_reading(const struct statistics *st, const struct kept_series **last, struct str *packed,
-               struct reading *r)
+               uint64_t *base, struct reading *r)
 {
     uint64_t                  head = take_number(packed), form = head % FORM_COUNT;
     int64_t                   id = (*last)->topic->messages.id + (int64_t)(head / FORM_COUNT);
@@ -96,13 +106,17 @@ unpack_reading(const struct statistics *st, const struct kept_series **last, str
         s = catalog_by_id(st, id);
     *last   = s ? s : *last;
     *r      = (struct reading){.field = s ? s->field : STR("")};
-    r->kind = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form;
+    r->kind = form == FORM_SCALED ? READING_NUMBER
+              : form == FORM_SAME ? READING_INTEGER
+                                  : (enum reading_kind)form;
     if (head < FORM_COUNT)
         CHECK(varint_take_text(packed, &r->field));
-    if (r->kind == READING_TEXT)
+    if (form == READING_TEXT) {
         CHECK(varint_take_text(packed, &r->text));
-    else if (r->kind != READING_END)
-        r->integer = zigzag_decode(take_number(packed));
+    } else if (form != READING_END) {
+        *base += form == FORM_SAME ? 0 : (uint64_t)zigzag_decode(take_number(packed));
+        r->integer = (int64_t)*base;
+    }
     if (form == FORM_SCALED)
         r->number = (double)r->integer / SCALE;
     return s != NULL;
@@ -112,19 +126,25 @@ void
 buffer_read(const struct statistics *st, const struct kept_topic *t, struct field_choice fields,
             struct samples *out)
 {
-    uint64_t numbers[SAMPLE_NUMBERS] = {0};
-    for (struct str packed = t->waiting ? buf_str(&t->waiting->packed) : STR(""); packed.n > 0;) {
+    const struct waiting *w                       = t->waiting;
+    uint64_t              numbers[SAMPLE_NUMBERS] = {0}, bases[SAMPLE_READINGS_MAX];
+    if (!w)
+        return;
+    memset(bases, 0, w->base_count * sizeof *bases);
+    for (struct str packed = buf_str(&w->packed); packed.n > 0;) {
         for (uint64_t changed = take_number(&packed), i = 0; changed > 0; changed /= 2, i++)
             numbers[i] += changed % 2 ? (uint64_t)zigzag_decode(take_number(&packed)) : 0;
         struct sample *s = samples_extend(out, 1);
         *s               = make_sample(numbers);
         s->reading       = arena_take(&out->arena, s->count * sizeof *s->reading + 1);
-        uint32_t left    = s->count;
+        uint32_t count   = s->count;
+        s->count         = 0;
 
         const struct kept_series *last = &t->messages;
-        for (s->count = 0; left > 0; left--) {
-            struct reading *r = &s->reading[s->count];
-            s->count += unpack_reading(st, &last, &packed, r) &&
+        for (uint32_t i = 0; i < count; i++) {
+            uint64_t       *base = i < w->base_count ? &bases[i] : &(uint64_t){0};
+            struct reading *r    = &s->reading[s->count];
+            s->count += unpack_reading(st, &last, &packed, base, r) &&
                         (!fields.wants || fields.wants(fields.ctx, r->field));
         }
     }
@@ -170,7 +190,7 @@ buffer_drop(struct statistics *st, struct waiting *w)
 {
     if (!w)
         return;
-    st->buffer_bytes -= sizeof *w + w->packed.cap;
+    st->buffer_bytes -= sizeof *w + w->base_count * sizeof *w->base + w->packed.cap;
     buf_fini(&w->packed);
     mem_free(w);
 }
@@ -215,6 +235,26 @@ mark_busy(struct statistics *st, struct kept_topic *t)
     t->is_busy = true;
 }
 
+bool
+buffer_has_bulk(const struct statistics *st)
+{
+    return st->packed_topic_count >= BULK_TOPICS_MIN;
+}
+
+static size_t
+find_limit_bytes(const struct statistics *st)
+{
+    size_t bytes =
+        st->fields.count * (buffer_has_bulk(st) ? BULK_SERIES_BUFFER_BYTES : SERIES_BUFFER_BYTES);
+    return bytes > BUFFER_BYTES_MIN ? bytes : BUFFER_BYTES_MIN;
+}
+
+bool
+buffer_is_nearly_full(const struct statistics *st)
+{
+    return st->buffer_bytes >= find_limit_bytes(st) / 8 * 7;
+}
+
 void
 buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list, struct str packed)
 {
@@ -243,21 +283,38 @@ buffer_settle_topic(struct statistics *st, struct kept_topic *t)
 }
 
 /* The order of the ids fills the pages of the index best. */
-void
-buffer_flush(struct statistics *st)
+static void
+settle_topics(struct statistics *st, size_t count_max)
 {
     int64_t *ids   = (int64_t *)(void *)st->busy_topics.p;
     size_t   count = st->busy_topics.n / sizeof *ids;
-    if (count > 0)
-        qsort(ids, count, sizeof *ids, keeper_compare_numbers);
-    for (size_t i = 0; i < count; i++) {
+    size_t   taken = count < count_max ? count : count_max;
+    if (count == 0)
+        return;
+    qsort(ids, count, sizeof *ids, keeper_compare_numbers);
+    for (size_t i = 0; i < taken; i++) {
         struct kept_topic *t = catalog_topic_by_id(st, ids[i]);
         if (!t)
             continue;
         buffer_settle_topic(st, t);
         t->is_busy = false;
     }
-    buf_reset(&st->busy_topics);
+    st->busy_topics.n -= taken * sizeof *ids;
+    memmove(ids, ids + taken, st->busy_topics.n);
+}
+
+bool
+buffer_flush_some(struct statistics *st)
+{
+    settle_topics(st, FLUSHED_AT_ONCE);
+    return st->busy_topics.n > 0;
+}
+
+void
+buffer_flush(struct statistics *st)
+{
+    settle_topics(st, SIZE_MAX);
+    st->packed_topic_count = 0;
 }
 
 void
@@ -265,16 +322,18 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
            struct kept_series *const *series, bool lacks_rows)
 {
     size_t weight = sample_weight(s);
-    if (st->buffer_bytes >= BUFFER_BYTES_MIN &&
-        st->buffer_bytes >= SERIES_BUFFER_BYTES * st->fields.count)
+    if (st->buffer_bytes >= find_limit_bytes(st))
         buffer_flush(st);
     if (t->waiting && (t->waiting->sample_count == BLOCK_SAMPLES_MAX ||
                        t->waiting->weight + weight > BLOCK_READINGS_MAX))
         write_fragments(st, t);
+    st->packed_topic_count += !t->is_busy && t->rule.omits_lines;
     mark_busy(st, t);
     if (!t->waiting) {
-        t->waiting = mem_new(sizeof *t->waiting);
-        st->buffer_bytes += sizeof *t->waiting;
+        size_t bytes           = sizeof *t->waiting + s->count * sizeof *t->waiting->base;
+        t->waiting             = mem_new(bytes);
+        t->waiting->base_count = s->count;
+        st->buffer_bytes += bytes;
     }
     struct waiting *w = t->waiting;
     uint64_t        before[SAMPLE_NUMBERS], numbers[SAMPLE_NUMBERS], changed = 0;
@@ -283,12 +342,16 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
     for (int i = 0; i < SAMPLE_NUMBERS; i++)
         changed |= (uint64_t)(numbers[i] != before[i]) << i;
     st->buffer_bytes -= w->packed.cap;
+    /* Doubling the room of all topics at once would nearly double the broker's memory. */
+    if (w->packed.cap - w->packed.n < w->packed.n / 32)
+        buf_reserve(&w->packed, w->packed.cap + w->packed.cap / 8);
     varint_append(&w->packed, changed);
     for (int i = 0; i < SAMPLE_NUMBERS; i++)
         if (numbers[i] != before[i])
             varint_append(&w->packed, zigzag_encode((int64_t)(numbers[i] - before[i])));
     for (uint32_t i = 0; i < s->count; i++)
-        pack_reading(&w->packed, &s->reading[i], series[i]);
+        pack_reading(&w->packed, &s->reading[i], series[i],
+                     i < w->base_count ? &w->base[i] : &(uint64_t){0});
     st->buffer_bytes += w->packed.cap;
     w->last  = *s;
     w->times = span_hull(w->times, (struct span){s->ms, s->ms + 1});

@@ -173,6 +173,8 @@ catalog_clear(struct statistics *st)
     st->block_bytes                               = 0;
     buf_reset(&st->dirty);
     buf_reset(&st->busy_topics);
+    st->packed_topic_count   = 0;
+    st->is_newest_step_empty = false;
 }
 
 /* A topic has a lower id than its series. */

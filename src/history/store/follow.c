@@ -17,6 +17,7 @@ enum {
     COMMIT_DELAY_MS = 15000,
     /* Closing an hour and deriving its figures change the same pages, so they share a commit. */
     BUSY_COMMIT_DELAY_MS = 120000,
+    BULK_STEPS           = 6, /* between two commits, while the buffer has a bulk */
 };
 
 /* ---- batches ---- */
@@ -251,12 +252,19 @@ continue_rereading(struct statistics *st, uint64_t lsn_last)
 
 /* ---- the order of the work ---- */
 
+static bool
+is_commit_due(const struct statistics *st, int64_t delay_ms)
+{
+    int64_t step   = time_index(st->now.wall.ms - delay_ms, STEP_MS);
+    int64_t period = buffer_has_bulk(st) && !st->tidying.has_expired_bytes ? BULK_STEPS : 1;
+    return st->change_count >= CHANGES_MAX + SERIES_CHANGES * st->fields.count ||
+           time_floor(step, period) > st->committed_step || step + 1 < st->committed_step;
+}
+
 static void
 commit_if_due(struct statistics *st, int64_t delay_ms)
 {
-    int64_t step = time_index(st->now.wall.ms - delay_ms, STEP_MS);
-    if (st->change_count >= CHANGES_MAX + SERIES_CHANGES * st->fields.count ||
-        step > st->committed_step || step + 1 < st->committed_step)
+    if (!buffer_has_bulk(st) && is_commit_due(st, delay_ms))
         keeper_commit(st);
 }
 
@@ -292,6 +300,13 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
     bool has_more = st->repair.phase != REPAIR_NONE;
     if (has_more) {
         repair_work(st);
+    } else if (buffer_has_bulk(st) &&
+               (is_commit_due(st, COMMIT_DELAY_MS) || buffer_is_nearly_full(st))) {
+        /* Packing a bulk takes seconds, for which writers and queries must not wait. */
+        has_more           = true;
+        st->committed_step = 0; /* the commit stays due while the buffer shrinks */
+        if (!buffer_flush_some(st))
+            keeper_commit(st);
     } else if (st->settings.keep_ms > 0) {
         /* The file has to keep its size even while a flood keeps the statistics behind. */
         has_more = rows_count_some(st) || room_drop_details(st);

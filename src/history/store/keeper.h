@@ -97,6 +97,8 @@ struct waiting {
     struct span   times;
     uint32_t      sample_count, weight;
     bool          lacks_rows;
+    uint32_t      base_count;
+    uint64_t      base[]; /* the last value at each position that the first sample has had */
 };
 
 struct kept_topic {
@@ -290,8 +292,9 @@ struct statistics {
     struct map         topics, fields, ids, kinds; /* by name; by topic and field; by id */
     struct kept_topic *first_topic, *last_topic;
     int64_t            last_id, newest_step;
-    uint64_t           serial; /* numbers messages and pages */
-    struct buf         dirty;  /* pointers to the series whose cached rows may be unwritten */
+    bool               is_newest_step_empty; /* in the file; saves a lookup for each series */
+    uint64_t           serial;               /* numbers messages and pages */
+    struct buf         dirty; /* pointers to the series whose cached rows may be unwritten */
     uint64_t           refused;
     uint64_t blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
     uint32_t blocked_count;
@@ -309,6 +312,7 @@ struct statistics {
     struct buf          block;   /* the one that is being written */
     struct samples      flushed; /* its samples */
     struct buf busy_topics; /* the ids of those that may have waiting samples, or underived hours */
+    uint32_t   packed_topic_count; /* of those, the ones with `messages = no` */
     size_t     buffer_bytes;
     int64_t    block_bytes, blocks_from_ms; /* older messages get no block */
 
@@ -507,6 +511,8 @@ struct summary rows_get_steps(struct statistics *st, const struct kept_series *s
                               struct summary step[STEPS_AN_HOUR]);
 /* Sums up the steps of an hour, and writes its row unless that has a higher count. */
 void rows_sum_hour(struct statistics *st, struct kept_series *s, int64_t hour);
+/* Does the same for all series. */
+void rows_close_hour(struct statistics *st, int64_t hour);
 /* Returns the first step or day from `key` on that has rows, or NO_KEY. */
 int64_t rows_next_key(struct statistics *st, enum row_table table, int64_t key);
 /* Returns a time on the first day with a row of the series, or FAR_MS if it has none. */
@@ -567,6 +573,11 @@ void buffer_flush(struct statistics *st);
 void buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list,
                    struct str packed);
 void buffer_drop(struct statistics *st, struct waiting *w);
+/* Returns true if the buffer has a *bulk* of points, which is committed only twice an hour. */
+bool buffer_has_bulk(const struct statistics *st);
+bool buffer_is_nearly_full(const struct statistics *st);
+/* Does a part of buffer_flush(), and returns true if topics are left. */
+bool buffer_flush_some(struct statistics *st);
 
 /* ---- blocks.c ---- */
 

@@ -130,7 +130,8 @@ struct summary
 rows_get(struct statistics *st, enum row_table table, const struct kept_series *s, int64_t index)
 {
     struct summary values = {0};
-    if (!span_meets(series_days(s), row_span(table, index)))
+    if (!span_meets(series_days(s), row_span(table, index)) ||
+        (table == STEPS && index == st->newest_step && st->is_newest_step_empty))
         return values;
     sqlite3_stmt *q = table == STEPS ? BIND(st, STEP_GET, index, s->id)
                                      : BIND(st, HOUR_GET, key_of(table, index), s->id,
@@ -161,6 +162,7 @@ put_row(struct statistics *st, enum statement name, struct kept_series *s, int64
     charge_owner(st, table, key_of(table, index), s,
                  rows_weigh(table, values->max, values->sum, 0));
     catalog_extend(st, s, row.from);
+    st->is_newest_step_empty &= table != STEPS || index != st->newest_step;
 }
 
 void
@@ -282,6 +284,15 @@ rows_flush(struct statistics *st)
 }
 
 static void
+mark_dirty(struct statistics *st, struct kept_series *s)
+{
+    if (!s->is_listed)
+        CHECK(buf_add(&st->dirty,
+                      (struct str){(const uint8_t *)&s, sizeof(struct kept_series *)}) == ERR_OK);
+    s->is_listed = true;
+}
+
+static void
 add_to_cached(struct statistics *st, enum row_table table, struct kept_series *s,
               const struct summary *reading)
 {
@@ -303,10 +314,7 @@ rows_add(struct statistics *st, struct kept_series *s, int64_t ms, double value)
         add_to_cached(st, STEPS, s, &reading);
     if (ms < st->state.closed_until_ms)
         add_to_cached(st, HOURS, s, &reading);
-    if (!s->is_listed)
-        CHECK(buf_add(&st->dirty,
-                      (struct str){(const uint8_t *)&s, sizeof(struct kept_series *)}) == ERR_OK);
-    s->is_listed = true;
+    mark_dirty(st, s);
 }
 
 void
@@ -316,6 +324,7 @@ rows_note_time(struct statistics *st, int64_t ms)
         return;
     st->newest_step = time_index(ms, STEP_MS);
     write_dirty(st, time_index(ms, HOUR_MS));
+    st->is_newest_step_empty = rows_next_key(st, STEPS, st->newest_step) != st->newest_step;
 }
 
 /* ---- several rows ---- */
@@ -400,6 +409,32 @@ rows_sum_hour(struct statistics *st, struct kept_series *s, int64_t hour)
     const struct summary all = rows_get_steps(st, s, hour, step);
     if (all.count > 0 && all.count > rows_get(st, HOURS, s, hour).count)
         rows_put(st, HOURS, s, hour, &all);
+}
+
+/* The cached rows collect the sums, so that one pass replaces twelve lookups for each series. */
+void
+rows_close_hour(struct statistics *st, int64_t hour)
+{
+    const struct span steps = {hour * STEPS_AN_HOUR, (hour + 1) * STEPS_AN_HOUR};
+    rows_flush(st);
+    for (sqlite3_stmt *q = BIND(st, STEPS_WITHIN, steps.from, steps.until); keeper_next(st, q);) {
+        int64_t             step = sqlite3_column_int64(q, 0);
+        struct kept_series *s    = catalog_by_id(st, sqlite3_column_int64(q, 1));
+        struct summary      values;
+        if (!s || !span_has(series_days(s), hour * HOUR_MS))
+            continue;
+        if (span_has(steps, step) && rows_read(q, 2, row_span(STEPS, step), &values))
+            summary_merge(&s->row[HOURS].values, &values);
+        else
+            keeper_fail(st, ERR_CORRUPT);
+        s->row[HOURS].index = hour;
+        mark_dirty(st, s);
+    }
+    struct kept_series **list = (struct kept_series **)(void *)st->dirty.p;
+    for (size_t i = 0; i < st->dirty.n / sizeof(struct kept_series *); i++)
+        if (list[i]->row[HOURS].values.count <= rows_get(st, HOURS, list[i], hour).count)
+            list[i]->row[HOURS].values.count = 0;
+    rows_flush(st);
 }
 
 int64_t

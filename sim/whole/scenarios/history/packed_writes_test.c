@@ -1,4 +1,5 @@
 /* With `messages = no`, an acknowledged point is never lost, and its write leaves the log. */
+#include "base/buf.h"
 #include "sim/whole/scenarios/kit.h"
 
 #define SETTING "[topic \"$influx/db/#\"]\nmessages = no\n"
@@ -76,6 +77,38 @@ SCENARIO(a_write_survives_a_power_cut_at_each_stage)
     expect_text(sum_at(A), "13");
 }
 
+static void
+write_bulk(int round)
+{
+    struct buf lines = {0};
+    for (int host = 0; host < 500; host++)
+        buf_sayf(&lines, "n,host=%d v=1\n", host);
+    for (int i = 0; i < 100; i++)
+        buf_sayf(&lines, "m v=%di %d\n", i / 2, 1767220000 + 100 * round + i);
+    buf_append(&lines, STR("\0"));
+    write_lines(A, (const char *)lines.p);
+    buf_fini(&lines);
+}
+
+/* The world begins at a full hour. */
+SCENARIO(the_log_protects_a_bulk_of_points_for_half_an_hour)
+{
+    start_with(1, SETTING);
+    write_bulk(0);
+    world_run_for(COMMIT_MS);
+    expect_text(count_writes(A), "1");
+    expect_text(sum_at(A), "2450");
+    machine_cut_power(A);
+    start_broker(A);
+    await_cluster();
+    expect_text(sum_at(A), "2450");
+    world_run_for(5000);
+    write_bulk(1);
+    world_run_for(25 * 60000);
+    expect_text(count_writes(A), "0");
+    expect_text(sum_at(A), "4900");
+}
+
 SCENARIO(a_write_stays_until_every_member_has_committed_it)
 {
     start_with(2, SETTING);
@@ -150,7 +183,8 @@ SCENARIO(a_damaged_write_costs_only_its_own_points)
     start_with(1, SETTING);
     for (int i = 0; i < 3; i++)
         write_lines(A, text_of("m,k=%d v=1", i));
-    machine_kill(A);
+    stop_broker(A);
+    disk_erase_file(A, DISK_STATISTICS);
     disk_flip_bit_in(A, "$hearsay/points");
     start_broker(A);
     await_cluster();
