@@ -7,7 +7,6 @@ import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from http.client import HTTPConnection
 from pathlib import Path
 
 from support import charts, influx
@@ -69,17 +68,10 @@ def make_requests() -> list[tuple[int, str]]:
     ]
 
 
-def write_hosts(hosts: list[HTTPConnection], lines: str) -> None:
-    """All hosts write at once.  Neither server compresses across requests, so they can send the same values."""
-    for i, host in enumerate(hosts):
-        host.request("POST", "/write?db=telegraf", lines.replace("HOST", f"server{i}").encode())
-    for host in hosts:
-        with host.getresponse() as answer:
-            assert answer.status == 204, answer.read()
-
-
-def connect_hosts(port: int) -> list[HTTPConnection]:
-    return [HTTPConnection("127.0.0.1", port, timeout=600) for _ in range(HOSTS)]
+def write_hosts(http: Http, lines: str, request_count: int) -> None:
+    """Hearsay gains nothing from equal values in different series, so all hosts can send the same ones."""
+    for first in range(request_count):
+        influx.write(http, (lines.replace("HOST", f"server{host}") for host in range(first, HOSTS, request_count)))
 
 
 def read_costs(pid: int, quiet_s: float) -> list[float]:
@@ -98,19 +90,18 @@ def scale_to_day(http: Http, pid: int, before: list[float], after: list[float]) 
     return [24 * (late - early) for early, late in zip(before, after)] + [peak_kib / 1024]
 
 
-def run_influxdb(folder: Path, requests: list[tuple[int, str]]) -> list[float]:
+def run_influxdb(folder: Path, requests: list[tuple[int, str]], request_count: int) -> list[float]:
     with influx.influxd(str(folder)) as http:
         pid = int(subprocess.check_output(["pgrep", "--parent", str(os.getpid()), "influxd"]))
         totals = []
         for part in requests[:1], requests[1:]:
-            hosts = connect_hosts(http.conn.port)
             for _, lines in part:
-                write_hosts(hosts, lines)
+                write_hosts(http, lines, request_count)
             totals.append([*read_costs(pid, 7), sum(path.stat().st_size for path in folder.rglob("*.tsm")) / 1e9])
         return scale_to_day(http, pid, *totals)
 
 
-def run_hearsay(folder: Path, requests: list[tuple[int, str]]) -> list[float]:
+def run_hearsay(folder: Path, requests: list[tuple[int, str]], request_count: int) -> list[float]:
     """The clock goes on past midnight, because the broker merges blocks after each hour and each day."""
     folder.mkdir()
     (folder / "hearsay.conf").write_text('[topic "$influx/telegraf/#"]\nmessages = no\n')
@@ -121,30 +112,29 @@ def run_hearsay(folder: Path, requests: list[tuple[int, str]]) -> list[float]:
         clock.sleep(max(0, to_s - int(time.time()) - clock.wrong - clock.slept))
 
     options = [*READINGS, "--config", "hearsay.conf"]
-    with open_broker(folder, options, env=clock.env) as broker:
+    with open_broker(folder, options, env=clock.env) as broker, Http(broker.port, timeout=120) as http:
         totals = []
         for part, minutes in (requests[:1], [0.5]), (requests[1:], [60.5, 66, 121, 126]):
-            hosts = connect_hosts(broker.port)
             for at, lines in part:
                 move_clock(at)
-                write_hosts(hosts, lines)
+                write_hosts(http, lines, request_count)
                 if at % 1800 == 2 * INTERVAL_S:  # a real clock would leave time for the commit
+                    http.conn.close()
                     read_costs(broker.pid, 3)
-                    hosts = connect_hosts(broker.port)
+            http.conn.close()
             for minute in minutes:
                 move_clock(START_S + int(60 * minute))
                 costs = read_costs(broker.pid, 3)
             [pages] = broker.sqlite("SELECT page_count - freelist_count FROM pragma_page_count, pragma_freelist_count")
             totals.append([*costs, (4096 * int(pages) + broker.metric("statistics_bytes")) / 1e9])
-        with Http(broker.port, timeout=120) as fresh:
-            return scale_to_day(fresh, broker.pid, *totals)
+        return scale_to_day(http, broker.pid, *totals)
 
 
 def measure_servers(results: Results, folder: Path, args: argparse.Namespace) -> None:
     requests = make_requests()
     with ThreadPoolExecutor() as pool:
-        theirs = pool.submit(run_influxdb, folder / "influx", requests)
-        ours = run_hearsay(folder / "hearsay", requests)
+        theirs = pool.submit(run_influxdb, folder / "influx", requests, args.requests)
+        ours = run_hearsay(folder / "hearsay", requests, args.requests)
     goals = {"GB written a day": 1, "processor minutes a day": 0.5, "GB of growth a day": 2, "MiB at the peak": 0.5}
     for (what, factor), own, other in zip(goals.items(), ours, theirs.result()):
         results.add(f"servers: {what}", f"{own:.2f}", f"<= {factor} x {other:.2f}", own <= factor * other)

@@ -18,7 +18,7 @@
 /* The room for each series holds 5 minutes of readings that come every 10 s.  A second fragment in
  * that time would add a third to their bytes. */
 enum { BUFFER_BYTES_MIN = 8 << 20, SERIES_BUFFER_BYTES = 320 };
-enum { BULK_TOPICS_MIN = 500, BULK_SERIES_BUFFER_BYTES = 1200, FLUSHED_AT_ONCE = 200 };
+enum { BULK_SERIES_BUFFER_BYTES = 1200, FLUSHED_AT_ONCE = 200 };
 enum { SAMPLE_NUMBERS = 11, SCALE = 1000 };
 
 /* A reading begins with one of these forms, or with its enum reading_kind.  A number follows as the

@@ -18,7 +18,8 @@ enum {
     PROBED_SERIES    = 300,   /* of each owner */
     CHANGE_PARTS     = 8,     /* a size has changed when it differs by one such part */
 };
-#define ROW_SLACK 1.12 /* SQLite leaves a ninth of each page of rows unused */
+#define BULK_SLACK 0.25 /* the heads of a bulk's blocks, and the unused rest of their pages */
+#define ROW_SLACK 1.12  /* SQLite leaves a ninth of each page of rows unused */
 
 /* ---- rates ---- */
 
@@ -97,6 +98,8 @@ measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
         sum.times.from = whole.from;
     sum.times.until =
         time_max(sum.times.until, time_min(whole.until, has_rate ? st->state.aged_ms : FAR_MS));
+    if (t->rule.omits_lines && t->owner->count[OWNED_TOPICS] >= BULK_TOPICS_MIN)
+        sum.bytes += BULK_SLACK * sum.full_bytes;
     double days        = (double)(sum.times.until - sum.times.from) / DAY_MS;
     t->day_block_bytes = fmax(sum.bytes / days, last.full_bytes) + (double)head_bytes + ROW_BYTES;
     uint32_t stride    = 1 + t->owner->count[OWNED_SERIES] / PROBED_SERIES;

@@ -558,6 +558,8 @@ int64_t recall_time(struct statistics *file, const struct entry *e, const struct
 
 /* ---- buffer.c ---- */
 
+enum { BULK_TOPICS_MIN = 500 };
+
 /* `series` has that of each reading, or NULL.  With `lacks_rows`, the rows are derived later. */
 void buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
                 struct kept_series *const *series, bool lacks_rows);
