@@ -16,6 +16,7 @@ struct fold {
     struct figures      hour;
     uint64_t surplus[ROW_TABLES]; /* hidden readings for which no visible number stands */
     uint64_t hidden_count;        /* the most that a row has counted at the current time */
+    bool     skips_steps;
 };
 
 static void
@@ -54,7 +55,8 @@ end_row(struct statistics *st, struct fold *f, enum row_table table)
 static void
 move_to_step(struct statistics *st, struct fold *f, int64_t step)
 {
-    end_row(st, f, STEPS);
+    if (!f->skips_steps)
+        end_row(st, f, STEPS);
     f->step_values = (struct summary){0};
     if (time_index(step, STEPS_AN_HOUR) != time_index(f->step, STEPS_AN_HOUR)) {
         end_row(st, f, HOURS);
@@ -155,14 +157,18 @@ derive_finish(struct statistics *st)
     *d = (struct derivation){0};
 }
 
+enum task { WRITE_ROWS, WRITE_HOURS, DROP_ROWS };
+
 static void
-derive_hours(struct statistics *st, struct kept_topic *t, struct span times, bool drops_rows)
+derive_hours(struct statistics *st, struct kept_topic *t, struct span times, enum task task)
 {
     times = span_common(times, (struct span){st->state.kept_from_ms, FAR_MS});
     if (span_is_empty(times))
         return;
     begin_derivation(st, t, times.from);
-    st->derivation.drops_rows = drops_rows;
+    st->derivation.drops_rows = task == DROP_ROWS;
+    for (uint32_t i = 0; i < st->derivation.fold_count; i++)
+        st->derivation.folds[i].skips_steps = task == WRITE_HOURS;
     fold_stored_samples(st, span_around(times.until - 1, HOUR_MS).until);
     derive_finish(st);
 }
@@ -170,13 +176,19 @@ derive_hours(struct statistics *st, struct kept_topic *t, struct span times, boo
 void
 derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
 {
-    derive_hours(st, t, times, false);
+    derive_hours(st, t, times, WRITE_ROWS);
+}
+
+void
+derive_hour_rows(struct statistics *st, struct kept_topic *t, struct span times)
+{
+    derive_hours(st, t, times, WRITE_HOURS);
 }
 
 void
 derive_drop_rows(struct statistics *st, struct kept_topic *t, struct span times)
 {
-    derive_hours(st, t, times, true);
+    derive_hours(st, t, times, DROP_ROWS);
 }
 
 /* A new derivation reads the earlier blocks of its first hour.  A flood has thousands of those, so

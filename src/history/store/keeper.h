@@ -652,6 +652,8 @@ void scan_fini(struct scan *scan);
 
 /* Derives the rows of all hours that meet the times. */
 void derive_rows(struct statistics *st, struct kept_topic *t, struct span times);
+/* Does the same, but leaves the steps as they are. */
+void derive_hour_rows(struct statistics *st, struct kept_topic *t, struct span times);
 /* Drops the rows that derive_rows() would write, so that only the bare ones stay. */
 void derive_drop_rows(struct statistics *st, struct kept_topic *t, struct span times);
 /* Derives the rows of whole hours, but leaves the last one in t->underived. */

@@ -112,7 +112,8 @@ derive_figures(struct statistics *st, struct kept_topic *t, int64_t day)
             times = span_hull(
                 times, row_span(HOURS, day * HOURS_A_DAY + sqlite3_column_int(q, 0) % HOURS_A_DAY));
     }
-    derive_rows(st, t, times);
+    /* Points are added to a step only in the order of their times, so their steps need no check. */
+    (t->rule.omits_lines ? derive_hour_rows : derive_rows)(st, t, times);
 }
 
 /* Returns false when the round is over.  The current day needs only one round in each hour. */
