@@ -31,7 +31,9 @@ static size_t
 escape_name(struct str name, uint8_t *to)
 {
     size_t used = 0;
-    for (size_t at = 0; at < name.n;) {
+    for (; used < name.n && is_plain_ascii(name.p[used]); used++)
+        to[used] = name.p[used];
+    for (size_t at = used; at < name.n;) {
         size_t bytes = count_plain_bytes((struct str){name.p + at, name.n - at});
         if (bytes == 0) {
             to[used++] = '%';
