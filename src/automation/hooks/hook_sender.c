@@ -113,7 +113,7 @@ note_success(struct hook_sender *h, const struct http_client_answer *answer)
         if (may_warn(h, &h->dead_warning_at))
             tracef(TRACE_WARN,
                    "hook %s: %s has dropped some points for good (%s). Check that database, and "
-                   "copy them with 'hearsay export --history'",
+                   "copy them with 'hearsay export --history --line-protocol --own-names'",
                    name, target, h->failures.last);
     }
     if (answer->error && may_warn(h, &h->answer_warning_at))
@@ -205,10 +205,25 @@ finish_job(struct hook_sender *h, struct hook_job *job)
         settle_accepted(h);
 }
 
-static void
-accept_jobs(struct hook_sender *h, const struct request *r)
+/* InfluxDB ends the reason for a partial write with the number of points that it has dropped. */
+static uint64_t
+count_dropped(const struct http_client_answer *answer, uint64_t count_max)
 {
-    h->accepted += r->count;
+    uint64_t count = 0, number;
+    for (struct str rest = answer->body; answer->status / 100 != 2 && rest.n > 0;) {
+        struct str word = str_take_until(&rest, ' ');
+        if (str_eq(str_take_until(&word, '='), STR("dropped")) &&
+            str_to_u64(str_take_until(&word, '"'), &number))
+            count = number;
+    }
+    return count < count_max ? count : count_max;
+}
+
+static void
+accept_jobs(struct hook_sender *h, const struct request *r, uint64_t dropped_count)
+{
+    h->accepted += r->count - dropped_count;
+    h->dead += dropped_count;
     for (uint32_t i = 0; i < r->count; i++) {
         hook_audit_on_accepted(h->audit, r->job[i]);
         finish_job(h, r->job[i]);
@@ -273,7 +288,7 @@ on_answer(void *ctx, const struct http_client_answer *answer)
                 : hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {
     case VERDICT_DONE:
         note_success(h, answer);
-        accept_jobs(h, r);
+        accept_jobs(h, r, count_dropped(answer, r->count));
         break;
     case VERDICT_FAILED_ATTEMPT: /* never a batch */
         settle_job(h, r->job[0],

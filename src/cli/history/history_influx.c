@@ -71,7 +71,8 @@ add_to_database(struct reader *r, struct str line, struct str time)
     if (!str_eq(buf_str(&r->database), buf_str(&r->taken_database))) {
         history_refuse(r->in,
                        "the file has several databases, whose series would mix. Export one at "
-                       "a time, with -database NAME");
+                       "a time: influx_inspect takes -database NAME, and 'hearsay export' takes "
+                       "--topic '$influx/NAME/#'");
         return;
     }
     p->key.policy   = choose_policy(r);

@@ -66,7 +66,7 @@ http_delete_problem(enum err err)
             "it; start it, upgrade it or forget it"};
     if (err == ERR_FULL)
         return (struct http_problem){507, "disk_full",
-                                     "the disk does not even take the record of the deletion: free "
+                                     "the disk is too full to record the deletion: free "
                                      "a few MiB, or use another broker"};
     return (struct http_problem){
         503, "unreadable",

@@ -37,8 +37,10 @@ void http_correction_fini(struct correction_read *r);
     .unknown = CORRECTION_USAGE names, .repeated = CORRECTION_USAGE names,                         \
     .bad_escape = {400, "bad_parameter", CORRECTION_USAGE names}
 #define CORRECTION_TOO_MANY                                                                        \
-    "a limit is reached (8,192 removals of readings, 8 MiB of them, or 64 names of one "           \
-    "series): choose a span that includes earlier removals, or use the old names"
+    "a limit is reached (8,192 removals of readings or 8 MiB of them, half of that for written "   \
+    "points, or 64 names of one "                                                                  \
+    "series): choose a span that includes earlier removals, delete the whole topics that have "    \
+    "them, or use the old names"
 #define CORRECTION_AMBIGUOUS                                                                       \
     "one field has '+' where another has a space, so nothing was changed: write %2B for '+', or "  \
     "%20 for a space"

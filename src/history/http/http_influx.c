@@ -9,12 +9,14 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/topics/filter.h"
 #include "front/access.h"
 #include "front/cluster.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_removal.h"
 #include "front/past.h"
+#include "front/take.h"
 #include "front/refusal.h"
 #include "history/http/http_correction.h"
 #include "history/server/databases.h"
@@ -23,6 +25,7 @@
 #include "history/influx/query.h"
 #include "history/influx/syntax.h"
 #include "history/server/query_budget.h"
+#include "history/server/renames.h"
 #include "history/server/statistics.h"
 #include "history/decode/influx_topic.h"
 #include "history/http/routes.h"
@@ -174,6 +177,35 @@ send_piece(struct conn *c, struct http_conn *h)
 
 /* ---- changes ---- */
 
+static bool
+deletes_topic(const struct influx_change *change, struct str topic)
+{
+    for (uint32_t i = 0; influx_topic_has_prefix(topic) && i < change->targets->count; i++)
+        if (filter_match(change->targets->at[i].filter, topic))
+            return true;
+    return false;
+}
+
+/* Returns a warning about the points that the deletion leaves, which may be empty. */
+static const char *
+describe_remains(struct server *s, const struct influx_change *change, struct buf *out)
+{
+    const struct renames *all = change->kind == CHANGE_TOPICS ? server_renames(s) : NULL;
+    buf_reset(out);
+    if (server_past(s).is_behind && server_has_others(s) && server_past(s).phase != PAST_FETCHING)
+        buf_sayf(out, "this broker has met no other one since its start, so the deletion misses "
+                      "the points that only they have: repeat it when they are linked");
+    for (uint32_t i = 0; all && i < all->count && out->n == 0; i++)
+        if (all->at[i].state == RENAME_WORKS && deletes_topic(change, all->at[i].to.topic) &&
+            !deletes_topic(change, all->at[i].from.topic))
+            buf_sayf(out,
+                     "points that a series has inherited by a rename stay: use DELETE with a range "
+                     "of time, or delete the old names, such as %.*s",
+                     STR_ARG(all->at[i].from.topic));
+    buf_sayf(out, "%c", '\0');
+    return (const char *)out->p;
+}
+
 /* The call has the query as its state here, too. */
 static void
 end_deletion(struct conn *c, enum err err)
@@ -181,14 +213,18 @@ end_deletion(struct conn *c, enum err err)
     struct http_conn  *h     = conn_state(c);
     struct http_query *q     = h->call_state;
     const char        *error = err == ERR_OK ? NULL : http_delete_problem(err).detail;
+
+    const struct influx_change *change = influx_query_next_change(q->query);
     if (err == ERR_UNAVAILABLE)
         error = http_unavailable(c).detail;
     else if (err == ERR_STALE)
         error = http_delete_problem(ERR_REFUSED).detail;
-    else if (err == ERR_LIMIT && influx_query_next_change(q->query)->kind == CHANGE_READINGS)
-        error = "nothing was deleted, because " CORRECTION_TOO_MANY;
+    else if (err == ERR_LIMIT && change->kind == CHANGE_READINGS)
+        error = "nothing was deleted, because " CORRECTION_TOO_MANY
+                ". DROP SERIES and DROP MEASUREMENT delete whole topics";
     if (err != ERR_BUSY)
-        influx_query_end_change(q->query, error, NULL);
+        influx_query_end_change(q->query, error,
+                                describe_remains(conn_server(c), change, &h->text));
     http_set_timer(c, h, HTTP_TIMER_POLL,
                    mono_after(server_now(conn_server(c)), err == ERR_BUSY ? RETRY_MS_MAX : 0));
 }
@@ -221,6 +257,9 @@ make_next_change(struct conn *c, struct http_conn *h)
         const char *warning = databases_create(c, change->database, change->policy);
         influx_query_end_change(q->query, NULL, warning);
         influx_query_set_databases(q->query, databases_list(c, &h->text));
+    } else if (change && change->targets->count == 0) {
+        end_deletion(c, ERR_OK);
+        return;
     } else if (change && change->kind == CHANGE_READINGS &&
                http_correction_problem(c).status != 0) {
         influx_query_end_change(q->query, http_correction_problem(c).detail, NULL);
@@ -378,6 +417,7 @@ begin_query(struct conn *c, struct http_conn *h, const struct http_request *http
     request->topic_rules = server_keep_reading_rules(conn_server(c));
     request->keeps_texts = server_keeps_texts(conn_server(c));
     request->databases   = databases_list(c, &h->text);
+    request->is_get      = http->method != METHOD_POST;
     request->may_read    = may_read_some(c);
     request->may_write_unread =
         conn_may_publish_some(c, ALL_POINTS) && !conn_may_read_all(c, ALL_POINTS);

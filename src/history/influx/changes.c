@@ -201,8 +201,11 @@ changes_list(struct influx_run *r)
         list_topics(r);
     r->change.kind    = changes_have_times(r) ? CHANGE_READINGS : CHANGE_TOPICS;
     r->change.targets = make_targets(r);
-    if (r->change.targets->count == 0)
-        r->stage = STAGE_CHANGED;
+    if (r->query->request.is_get)
+        influx_warn(
+            r, WARNING_GET,
+            "deprecated use of '%s' in a read only context, please use a POST request instead",
+            r->statement->kind == STATEMENT_DROP ? "DROP" : "DELETE");
 }
 
 const struct influx_change *
@@ -215,9 +218,20 @@ influx_query_next_change(struct influx_query *q)
 void
 influx_query_end_change(struct influx_query *q, const char *error, const char *warning)
 {
+    const struct influx_change *change = &q->run->change;
+    const struct str            old    = sources_default_policy(q->run, change->database);
     if (error)
         influx_fail(q->run, "%s", error);
     if (warning)
         influx_warn(q->run, WARNING_POLICY, "%s", warning);
+    else if (change->policy.n > 0 && old.n > 0 && !str_eq(old, change->policy) &&
+             !str_eq(old, DEFAULT_POLICY))
+        influx_warn(
+            q->run, WARNING_POLICY,
+            "the default policy has changed from \"%.*s\" to \"%.*s\", which need not exist. "
+            "Points that were written without a policy move with the default, and those written to "
+            "the old name are read only by that name. A policy without points reads as the "
+            "default. To undo this, make the old policy the default again",
+            STR_ARG(influx_shorten(old)), STR_ARG(influx_shorten(change->policy)));
     q->run->stage = STAGE_CHANGED;
 }

@@ -34,6 +34,7 @@ struct influx_request {
     struct str            policy;           /* for the sources that name none; may be empty */
     bool                  may_read;         /* the client may read some topic */
     bool                  may_write_unread; /* it may write points, and may not read all */
+    bool                  is_get;
 };
 
 enum influx_change_kind {
@@ -45,7 +46,7 @@ enum influx_change_kind {
 struct influx_change {
     enum influx_change_kind kind;
     struct str              database, policy;
-    struct delete_targets  *targets; /* of front/deletions.h */
+    struct delete_targets  *targets; /* of front/deletions.h, but their count may be 0 */
 };
 
 /* The things that a request does, besides listing or creating databases and policies. */

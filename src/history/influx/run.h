@@ -389,6 +389,7 @@ enum influx_warning {
     WARNING_DATABASE,
     WARNING_COUNTER,
     WARNING_HELD,
+    WARNING_GET,
     WARNING_COUNT,
 };
 

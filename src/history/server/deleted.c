@@ -9,6 +9,7 @@
 #include "front/layer_deletions.h"
 #include "front/render.h"
 #include "front/users.h"
+#include "history/decode/influx_topic.h"
 #include "history/server/renames.h"
 #include "history/server/statistics.h"
 #include "history/server/undo.h"
@@ -156,37 +157,80 @@ add_heads(struct delete_job *j)
         delete_job_add_head(j, (struct mark){j->id, 1});
 }
 
+/* One statement of InfluxQL can make thousands, so written points get only half of the room. */
 static bool
-removals_fit(const struct deletions *set, const struct record *rows, uint32_t count)
+removals_fit(const struct delete_job *j, const struct deletion_rows *rows)
 {
-    struct buf        replaced = {0};
-    struct deletions *grown    = deletions_add(set, rows, count, &replaced);
-    size_t            bytes    = 0;
-    for (uint32_t i = 0; i < grown->count; i++)
-        bytes += grown->at[i].kind == DELETE_READINGS ? deletion_bytes(&grown->at[i]) : 0;
-    bool fits =
-        (grown->removal_count <= READING_REMOVALS_MAX && bytes <= READING_REMOVALS_BYTES_MAX) ||
-        (set && grown->count <= set->count);
+    const struct deletions *set      = server_deletions(j->server);
+    struct buf              replaced = {0};
+    struct deletions       *grown    = deletions_add(set, rows->at, rows->count, &replaced);
+    size_t                  bytes = 0, written_bytes = 0, written_count = 0;
+    for (const struct deletion *d = grown->at; d < grown->at + grown->count; d++) {
+        if (d->kind != DELETE_READINGS)
+            continue;
+        bytes += deletion_bytes(d);
+        if (influx_topic_has_prefix(d->filter) && influx_topic_has_prefix(j->request.filter)) {
+            written_bytes += deletion_bytes(d);
+            written_count++;
+        }
+    }
+    bool fits = (grown->removal_count <= READING_REMOVALS_MAX &&
+                 bytes <= READING_REMOVALS_BYTES_MAX && written_count <= READING_REMOVALS_MAX / 2 &&
+                 written_bytes <= READING_REMOVALS_BYTES_MAX / 2) ||
+                (set && grown->removal_count <= set->removal_count);
     blob_drop(grown);
     buf_fini(&replaced);
     return fits;
 }
 
+/* A removal is needless once its whole topic is deleted.  Adds a retirement of such removals, and
+ * returns true if the rows then fit.  Release 0.4.0 obeys a retirement, so the sets stay equal. */
+static bool
+make_room(const struct delete_job *j, struct deletion_rows *rows)
+{
+    const struct deletions *set   = server_deletions(j->server);
+    struct mark            *ids   = mem_new(DELETION_MARKS_MAX * sizeof *ids);
+    uint32_t                count = 0;
+    for (uint32_t i = 0; set && i < set->count && count < DELETION_MARKS_MAX; i++) {
+        const struct deletion *d     = &set->at[i];
+        const struct deletion  by_id = {.marks = set->ids, .mark_count = set->id_count};
+        struct entry           last  = {.topic = d->filter, .wall = {DELETION_ANY_TIME.ms - 1}};
+        bool                   is_needless = d->kind == DELETE_READINGS;
+        for (uint32_t k = 0; is_needless && k < d->mark_count; k++) {
+            last.mark = d->marks[k];
+            is_needless =
+                deletions_cover_readings(set, &last) && !deletion_has_id(&by_id, last.mark);
+        }
+        if (is_needless)
+            ids[count++] = (struct mark){d->id, 1};
+    }
+    const struct deletion retirement = {.made       = j->made,
+                                        .before     = DELETION_ANY_TIME,
+                                        .filter     = STR(DELETION_RETIREMENT),
+                                        .marks      = ids,
+                                        .mark_count = deletion_sort_marks(ids, count, false)};
+
+    bool fits =
+        count > 0 && deletion_rows_add(rows, j->server, retirement) && removals_fit(j, rows);
+    mem_free(ids);
+    return fits;
+}
+
 static void
-store_removals(struct delete_job *j, const struct record *rows, uint32_t count)
+store_removals(struct delete_job *j, struct deletion_rows *rows, uint32_t count)
 {
     const struct str user = conn_caller_name(delete_job_conn(j));
-    if (count == 0 || !removals_fit(server_deletions(j->server), rows, count)) {
+    if (count == 0 || (!removals_fit(j, rows) && !make_room(j, rows))) {
         delete_job_finish(j, ERR_LIMIT);
     } else if (j->request.is_dry_run) {
         for (uint32_t i = 0; i < count; i++)
-            buf_sayf(&j->body, "%.*s%c", STR_ARG(rows[i].body), '\0');
+            buf_sayf(&j->body, "%.*s%c", STR_ARG(rows->at[i].body), '\0');
         j->result.question = buf_str(&j->body);
         delete_job_finish(j, ERR_OK);
     } else {
         tracef(TRACE_INFO, "%.*s removes readings with the record %.*s", STR_ARG(user),
-               STR_ARG(rows->key));
-        deleting_store_rows(j->server, rows, count);
+               STR_ARG(rows->at->key));
+        deleting_store_rows(j->server, rows->at, rows->count);
     }
 }
 
@@ -211,7 +255,7 @@ make_removals(struct delete_job *j, struct deletion d)
             fits        = deletion_rows_add(&rows, j->server, d);
         }
     }
-    store_removals(j, rows.at, fits ? rows.count : 0);
+    store_removals(j, &rows, fits ? rows.count : 0);
     deletion_rows_fini(&rows);
 }
 

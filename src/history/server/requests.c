@@ -10,6 +10,7 @@
 #include "history/server/statistics.h"
 #include "front/take.h"
 #include "server/access/rights.h"
+#include "history/server/databases.h"
 #include "history/store/export.h"
 
 #include <stdio.h>
@@ -123,6 +124,7 @@ free_export(struct query_ticket *t)
     struct export_job *j = LIST_OF(t, struct export_job, ticket);
     readable_drop(&j->readable);
     buf_fini(&j->page.blocks);
+    buf_fini(&j->page.databases);
     buf_fini(&j->page.bookmark);
     query_ticket_leave(t);
     mem_free(j);
@@ -165,6 +167,7 @@ server_export_readings(struct conn *c, struct str filter, struct span times, str
     j->done                 = done;
     j->page.times           = times;
     j->filter               = str_copy(&text, filter);
+    databases_list(c, &j->page.databases);
     CHECK(buf_add(&j->page.bookmark, bookmark) == ERR_OK);
     j->ticket = (struct query_ticket){.start = start_export, .drop = free_export};
     query_ticket_enter(&j->ticket, c);

@@ -2,6 +2,7 @@
 
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
+#include "history/decode/influx_topic.h"
 #include "history/decode/line_writer.h"
 #include "history/store/keeper.h"
 
@@ -13,6 +14,7 @@ struct exporter {
     size_t              work;
     struct sample       next;         /* in the current topic; only its order counts */
     uint64_t            number_count; /* in the hour of `next`, and before it */
+    struct kept_topic  *twin;         /* of the current topic (source.h), if it is exported too */
 };
 
 /* A bookmark has these numbers, and then the topic. */
@@ -71,17 +73,69 @@ note_bare_hours(struct exporter *x, const struct kept_topic *t, struct span hour
             x->page->bare = span_hull(x->page->bare, row_span(HOURS, first + i));
 }
 
+static bool
+is_chosen(const struct topic_choice *topics, const struct kept_topic *t)
+{
+    return t && t->rule.is_counted && filter_match(topics->filter, t->name) &&
+           topics->allows(topics->ctx, t->name);
+}
+
+static struct kept_topic *
+find_twin(const struct exporter *x, const struct topic_choice *topics, struct str topic)
+{
+    uint8_t           room[TOPIC_BYTES_MAX];
+    struct influx_key key;
+    struct str        rest = buf_str(&x->page->databases);
+    if (!influx_topic_parse(topic, room, &key))
+        return NULL;
+    while (rest.n > 0 && !str_eq(str_take_until(&rest, '\0'), key.database))
+        str_take_until(&rest, '\0');
+    const struct str alias = str_take_until(&rest, '\0'), autogen = STR(INFLUX_DEFAULT_POLICY);
+    if (alias.n == 0 || str_eq(key.policy, alias) == str_eq(key.policy, autogen))
+        return NULL;
+    struct buf name = {0};
+    key.policy      = str_eq(key.policy, alias) ? autogen : alias;
+    (void)influx_topic_build(&name, &key);
+    struct kept_topic *twin = catalog_topic(x->st, buf_str(&name));
+    buf_fini(&name);
+    return is_chosen(topics, twin) ? twin : NULL;
+}
+
+/* Returns true if a later point of the twin has replaced the reading.  `at` is the place in the
+ * window of the twin's scan, so the samples must come in their order. */
+static bool
+is_replaced(struct exporter *x, struct scan *scan, size_t *at, const struct sample *s,
+            struct str field)
+{
+    const struct samples *list = &scan->samples;
+    while (*at < list->count && sample_compare(&list->at[*at], s) < 0)
+        ++*at;
+    if (*at == list->count && !span_is_empty(scan->times)) {
+        *at        = 0;
+        scan->next = *s;
+        if (!scan_next(x->st, x->twin, scan))
+            scan->times = SPAN_NONE;
+        x->work += list->count;
+    }
+    for (size_t i = *at; i < list->count && list->at[i].ms == s->ms && list->at[i].ns == s->ns; i++)
+        for (uint32_t k = 0; k < list->at[i].count; k++)
+            if (str_eq(list->at[i].reading[k].field, field))
+                return sample_compare(&list->at[i], s) > 0;
+    return false;
+}
+
 /* Exports one window of a scan.  `hours` begin with that of x->next, and lie within a day. */
 static void
 export_window(struct exporter *x, const struct kept_topic *t, struct span hours)
 {
     struct statistics *st     = x->st;
     struct scan        scan   = {.times = hours, .next = x->next, .has_begun = true};
+    struct scan        twin   = {.times = x->twin ? hours : SPAN_NONE, .has_begun = true};
     struct samples    *list   = &scan.samples;
     int64_t            day_ms = time_floor(hours.from, DAY_MS);
     uint64_t           found[HOURS_A_DAY + 1] = {0};
-    size_t             kept                   = 0;
-    found[(hours.from - day_ms) / HOUR_MS]    = x->number_count;
+    size_t             kept = 0, twin_at = 0;
+    found[(hours.from - day_ms) / HOUR_MS] = x->number_count;
     x->next = scan_next(st, t, &scan) ? scan.next : (struct sample){.ms = hours.until};
     x->work += STATEMENT_WORK;
     for (size_t i = 0; i < list->count; i++) {
@@ -92,7 +146,8 @@ export_window(struct exporter *x, const struct kept_topic *t, struct span hours)
             if (s.reading[k].is_hidden)
                 continue;
             found[(s.ms - day_ms) / HOUR_MS] += reading_is_number(&s.reading[k]);
-            point.reading[point.count++] = s.reading[k];
+            if (!is_replaced(x, &twin, &twin_at, &s, s.reading[k].field))
+                point.reading[point.count++] = s.reading[k];
         }
         if (point.count > 0 && span_has(x->page->times, s.ms))
             list->at[kept++] = point;
@@ -105,6 +160,7 @@ export_window(struct exporter *x, const struct kept_topic *t, struct span hours)
         varint_append_text(&x->page->blocks, buf_str(&st->block));
     }
     scan_fini(&scan);
+    scan_fini(&twin);
     note_bare_hours(x, t, (struct span){hours.from, time_floor(x->next.ms, HOUR_MS)}, found);
     x->number_count = found[(x->next.ms - day_ms) / HOUR_MS];
 }
@@ -114,7 +170,7 @@ static enum err
 export_topic(struct exporter *x, struct kept_topic *t)
 {
     struct span times = SPAN_NONE;
-    if (repair_is_due(t, SPAN_ALL))
+    if (repair_is_due(t, SPAN_ALL) || (x->twin && repair_is_due(x->twin, SPAN_ALL)))
         return ERR_BUSY;
     SERIES_EACH (s, t)
         times = span_hull(times, series_days(s));
@@ -155,9 +211,9 @@ statistics_export(struct statistics *st, const struct topic_choice *topics,
     for (bool has_more = true; has_more && e == ERR_OK && keeper_next(st, q);
          has_more      = !is_single) {
         struct kept_topic *t = catalog_topic_by_id(st, sqlite3_column_int64(q, 0));
-        if (!t || !t->rule.is_counted || !filter_match(topics->filter, t->name) ||
-            !topics->allows(topics->ctx, t->name))
+        if (!is_chosen(topics, t))
             continue;
+        x.twin = find_twin(&x, topics, t->name);
         if (!str_eq(t->name, from))
             x.next.ms = INT64_MIN;
         if ((e = export_topic(&x, t)) == ERR_MORE)

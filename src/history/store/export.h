@@ -8,8 +8,9 @@
 
 struct export_page {
     struct span times; /* only the first page reads it, so that a duration counts from one moment */
-    struct buf  bookmark; /* empty before the first page, and after the last */
-    struct buf  blocks;   /* a topic and a block in turn, each after its length as a varint */
+    struct buf  databases; /* the result of databases_list() */
+    struct buf  bookmark;  /* empty before the first page, and after the last */
+    struct buf  blocks;    /* a topic and a block in turn, each after its length as a varint */
     struct span bare; /* from the first to the last hour with rows that count further readings */
 };
 

@@ -197,11 +197,42 @@ read_shape(struct query_part *p, const struct part_column *c, struct series_sum 
     p->work += STATEMENT_WORK;
 }
 
-/* Bare rows cannot be joined.  If the twins have the same last reading in an hour, they have got
- * the same writes, and only the twin with more readings counts. */
 static bool
-yields_to_twin(struct query_part *p, const struct kept_series *own, int64_t hour)
+is_field_of(const void *series, struct str path)
 {
+    return str_eq(((const struct kept_series *)series)->field, path);
+}
+
+/* Each twin loses its oldest readings first, so the one with more left has all the joined ones. */
+static void
+count_joined_readings(struct query_part *p, const struct kept_series *other, struct split_row *row)
+{
+    struct scan scan  = {row->times, {is_field_of, other}, .held = p->scan.held};
+    uint64_t    count = 0;
+    double      sum   = 0;
+    for (; scan_next(p->st, other->topic, &scan); p->work += WINDOW_WORK)
+        for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
+             s++)
+            for (uint32_t i = 0; i < s->count && query_part_take_sample(p, other->topic, s); i++) {
+                const struct reading *r = &s->reading[i];
+                if (!r->is_hidden && reading_is_number(r) && is_field_of(other, r->field)) {
+                    count++;
+                    sum += reading_number(r);
+                }
+            }
+    scan_fini(&scan);
+    if (count > row->found_count) {
+        row->found_count = count;
+        row->found_sum   = sum;
+    }
+}
+
+/* Bare rows cannot be joined.  If the twins have the same last reading in an hour, they have got
+ * the same writes, and only the twin with more readings counts, less those that were joined. */
+static bool
+yields_to_twin(struct query_part *p, const struct kept_series *own, struct split_row *row)
+{
+    const int64_t            hour  = time_index(row->times.from, HOUR_MS);
     const struct kept_topic *t     = catalog_topic_by_id(p->st, p->twin->id);
     struct kept_series      *other = t ? catalog_series(p->st, t, own->field) : NULL;
     if (!other || !query_part_has_valid_rows(other, row_span(HOURS, hour)))
@@ -210,15 +241,19 @@ yields_to_twin(struct query_part *p, const struct kept_series *own, int64_t hour
     const struct summary a = rows_get(p->st, HOURS, own, hour),
                          b = rows_get(p->st, HOURS, other, hour);
     p->work += 2 * STATEMENT_WORK;
-    return b.count > 0 && a.last_ms == b.last_ms &&
-           (a.count != b.count ? a.count < b.count : str_compare(t->name, p->claim->topic) < 0);
+    if (b.count == 0 || a.last_ms != b.last_ms)
+        return false;
+    if (a.count != b.count ? a.count < b.count : str_compare(t->name, p->claim->topic) < 0)
+        return true;
+    count_joined_readings(p, other, row);
+    return row->found_count >= row->values.count;
 }
 
 static void
-feed_bare_row(struct query_part *p, const struct part_column *c, const struct split_row *row)
+feed_bare_row(struct query_part *p, const struct part_column *c, struct split_row *row)
 {
     struct series_sum sum = {SUM_BARE, c->field, row->times, row->values, {0}};
-    if (p->twin && c->series && yields_to_twin(p, c->series, time_index(row->times.from, HOUR_MS)))
+    if (p->twin && c->series && yields_to_twin(p, c->series, row))
         return;
     if (p->mode != PART_SUMS && row->times.until - row->times.from == HOUR_MS)
         read_shape(p, c, &sum);

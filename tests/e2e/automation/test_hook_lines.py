@@ -47,9 +47,9 @@ def test_a_partial_write_is_final_and_shows_its_reason(cluster, status):
     endpoint = Endpoint(cluster, answer)
     broker = start(cluster, hook("h", endpoint.url, "format = line-protocol", "retry = 50ms"))
     broker.publish("t/a", "1")
-    wait_for(lambda: reports(broker)["h"]["sent"] == 1, what="the end of the attempts")
+    wait_for(lambda: reports(broker)["h"]["dead"] == 1, what="the end of the attempts")
     report = reports(broker)["h"]
-    assert (len(endpoint.requests), report["dead"], report["failures"]) == (2, 0, 2)
+    assert (len(endpoint.requests), report["sent"], report["failures"]) == (2, 0, 2)
     assert report["last_error"] == "partial write: unable to parse '...': bad \"x\" dropped=1"
 
 

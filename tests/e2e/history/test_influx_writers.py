@@ -31,10 +31,10 @@ def messages(request, tmp_path):
     return ["--config", str(tmp_path / "points.conf")]
 
 
-def drop_single_readings(broker):
+def drop_single_readings(broker, which="true"):
     broker.stop()
     with contextlib.closing(sqlite3.connect(f"{broker.data}/statistics.db")) as db, db:
-        db.execute("DELETE FROM statistics_blocks")
+        db.execute(f"DELETE FROM statistics_blocks WHERE {which}")
     broker.start()
 
 
@@ -47,7 +47,8 @@ def points(lines, path="/write", **more):
 
 
 def result(broker, text, login=None, **more):
-    return broker.http(*query(text, **more), rights.authorization(login) if login else {}).json()["results"][-1]
+    headers = rights.authorization(login) if login else {}
+    return broker.http(*query(text, **{"method": "POST", **more}), headers).json()["results"][-1]
 
 
 def names(broker, text, login=None, **more):
@@ -237,23 +238,67 @@ def test_copies_under_both_names_count_once_without_their_readings(cluster):
 
 
 @pytest.mark.ci
+@pytest.mark.parametrize("messages", ["no"], indirect=True)
+@pytest.mark.parametrize("end", ["min", "max"])
+def test_copies_count_once_if_only_one_name_has_lost_its_readings(cluster, messages, end):
+    broker = start(cluster, *messages)
+    result(broker, "CREATE DATABASE home WITH NAME year")
+    for policy in "year", "":
+        write(broker, "\n".join(f"m v={i + 1} {OLD + 600 * i}" for i in range(30)), f"db=home&precision=s&rp={policy}")
+    drop_single_readings(broker, f"rowid = (SELECT {end}(rowid) FROM statistics_blocks)")
+    assert select(broker, "SELECT count(v), sum(v) FROM m") == [[0, 30, 465]]
+
+
+@pytest.mark.ci
+def test_an_export_omits_values_that_the_other_name_has_replaced(cluster):
+    broker = start(cluster)
+    result(broker, "CREATE DATABASE home WITH NAME year")
+    for policy, fields in ("year", "a=1,b=1"), ("", "b=2,c=2"), ("year", "c=3"), ("other", "a=4"):
+        write(broker, f"m {fields} {OLD}\nm {fields} {OLD + 1}", f"db=home&precision=s&rp={policy}")
+    exported = [line.split()[1] for line in export(broker).splitlines() if line[0] != "#"]
+    assert sorted(exported) == sorted(["a=1", "b=2", "c=3", "a=4"] * 2)
+
+
+@pytest.mark.long
+def test_a_deletion_warns_of_the_points_that_it_leaves(cluster):
+    broker, other = cluster.make(2)
+    write(broker, f"old v=1 {RECENT}\nnew v=2 {RECENT + 100}\nm v=3")
+    assert broker.cli("rename", "$influx/home/autogen/old", "$influx/home/autogen/new").returncode == 0
+    inherited, method = result(broker, "DROP MEASUREMENT new", method="GET")["messages"]
+    assert inherited["text"].endswith("$influx/home/autogen/old") and "use a POST" in method["text"]
+    broker.stop(), other.stop(), broker.start()
+    wait_for(lambda: broker.http(*query("DROP MEASUREMENT absent")).status == 200, 30, what="the end of the wait")
+    for name in "m", "absent":
+        assert "has met no other" in result(broker, f"DROP MEASUREMENT {name}")["messages"][0]["text"]
+
+
+@pytest.mark.ci
 def test_default_policies_have_a_limit(broker):
     for first in range(0, 256, 16):
         text = ";".join(f"CREATE DATABASE d{first + i} WITH NAME year" for i in range(16))
         assert "messages" not in result(broker, text)
     assert "256 databases" in result(broker, "CREATE DATABASE more WITH NAME year")["messages"][0]["text"]
-    assert "messages" not in result(broker, "ALTER RETENTION POLICY month ON d0 DEFAULT")
+    change = "ALTER RETENTION POLICY month ON d0 DEFAULT"
+    assert 'changed from "year" to "month"' in result(broker, change)["messages"][0]["text"]
+    assert "messages" not in result(broker, change)
 
 
 @pytest.mark.long
 def test_a_deletion_beyond_a_limit_deletes_nothing(cluster):
     [broker], fields = cluster.make(1), ",".join(f"f{i}=1" for i in range(9))
-    write(broker, "\n".join(f"m,k={k},g={k // 280} v=1,{fields} {OLD + s}" for k in range(410) for s in range(3)))
+    write(broker, "\n".join(f"m,k={k},g={k // 200} v=1,{fields} {OLD + s}" for k in range(410) for s in range(3)))
     assert "more than 4096" in result(broker, "DELETE FROM m WHERE time > 0")["error"]
     answers = [result(broker, f"DELETE FROM m WHERE g = '0' AND time = {OLD + s}s") for s in range(3)]
     assert [one.get("error", "")[:19] for one in answers] == ["", "", "nothing was deleted"]
     broker.restart()
-    assert select(broker, "SELECT count(v), count(f8) FROM m GROUP BY g") == [[0, 280, 280], [0, 390, 390]]
+    assert select(broker, "SELECT count(v), count(f8) FROM m GROUP BY g") == [[0, 200, 200], [0, 600, 600], [0, 30, 30]]
+    further = f"DELETE FROM m WHERE g = '2' AND time = {OLD}s"
+    assert "DROP SERIES" in result(broker, further)["error"]
+    broker.publish("attic", "85")
+    assert broker.cli(*"delete --readings --topic attic --since 10m --until now --yes".split()).returncode == 0
+    assert result(broker, f"DROP SERIES WHERE g = '0' AND k =~ /^1.$/; {further}") == {"statement_id": 1}
+    broker.restart()
+    assert select(broker, "SELECT count(v) FROM m GROUP BY g") == [[0, 190], [0, 600], [0, 20]]
 
 
 @pytest.mark.long
@@ -397,6 +442,6 @@ def test_points_go_back_to_influxdb(cluster, tmp_path, has_messages):
         assert reference(*everything).json() == original
 
         write(broker, f"m v=1 {OLD}\nm v=2 {RECENT}", "db=new&precision=s")
-        wait_for(lambda: reports(broker)["h"]["sent"] == 2, what="both points")
+        wait_for(lambda: reports(broker)["h"]["sent"] == reports(broker)["h"]["dead"] == 1, what="both points")
         assert reports(broker)["h"]["last_error"] == "partial write: points beyond retention policy dropped=1"
         assert b",2]]" in reference(*query("SELECT v FROM short..m")).body
