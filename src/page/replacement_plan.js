@@ -66,7 +66,8 @@ function planSection(pairs, section) {
   const what = `${KINDS[section.kind]} “${section.name}”`;
   let {options} = section;
   try {
-    for (const topic of oldTopicsOf(pairs))
+    // A topic comes after those below it, which would otherwise count as left behind.
+    for (const topic of oldTopicsOf(pairs).sort().reverse())
       options = moveOptions(options, topic, field => successorOf(pairs, topic, field));
   } catch (failure) {
     return [{what, problem: /** @type {Error} */ (failure).message}];
@@ -137,9 +138,14 @@ export async function planReplacement(pairs) {
   const [boards, history] = await Promise.all([listBoards(), planHistory(pairs), loadSections()]);
   /** @type {{kind: string, name: string, broker: string, how: string}[]} */
   const differences = cluster?.differences ?? [];
+  /** @type {{muted?: {alarm: string, topic?: string}[]}} */
+  const {muted = []} = cluster?.engine ? {} : await askJson("alarms");
   return [
     ...planNames(pairs),
     ...sections.flatMap(section => planSection(pairs, section)),
+    ...muted
+      .filter(({topic = ""}) => pairs.some(({from, to = from}) => fits(topic, from.topic) && !fits(topic, to.topic)))
+      .map(({alarm}) => ({what: `Mute of “${alarm}”`, problem: "it does not cover the new device"})),
     ...differences
       .filter(one => KINDS[one.kind] && one.how !== "only_here")
       .map(({kind, name, broker}) => ({what: `${KINDS[kind]} “${name}”`, problem: `check it at the broker ${broker}`})),

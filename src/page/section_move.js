@@ -16,6 +16,16 @@ const EXPRESSIONS = ["when", "until", "message", "body", "query", "changed", "le
 
 const unquoted = (literal = "") => literal.slice(1, -1).replaceAll("''", "'");
 const filterOf = (/** @type {string} */ line) => line.replace(/^\$alarms\/[^/]+\/(?=[^+#]+$)|\s*->.*/g, "");
+/** @type {(text: string, topic: string) => boolean} */
+const isWithin = (text, topic) => `${text}/`.startsWith(`${topic}/`);
+/** @type {typeof isWithin} */
+const matchesLevels = (text, topic) =>
+  RegExp(
+    `/${text
+      .replace(/[$()+.[-^{|}]/g, "\\$&")
+      .replace(/[%*]+/g, ".*")
+      .replace(/[_?]/g, ".")}/`,
+  ).test(`//${topic}/`);
 
 /**
  * Returns the new options, or throws an error that says why there are none.
@@ -43,15 +53,25 @@ export function moveOptions(options, old, successorOf) {
       throw new Error("it reads the same field of other topics, too");
     return next;
   };
+  /** @type {(text: string, matches?: typeof isWithin) => void} */
+  const checkLeftover = (text, matches) => {
+    const subject = text.replace(/^\$alarms\/[^/]+\//, "");
+    if ([isWithin, matches].some(test => test?.(subject, old) && !test(subject, whole)))
+      throw new Error("it selects the old topic in a way that has to be changed by hand");
+  };
+  for (const filter of lines.map(filterOf)) if (!fits(filter, old)) checkLeftover(filter, fits);
   for (const name of EXPRESSIONS.filter(one => options[one])) {
     const text = String(options[name]);
     moved[name] = text.replace(READ, (match, read, topic, field) => {
-      if (topic ? unquoted(topic) !== old : !watching) return match;
       if (!read) {
-        const [isOldLevel, isNewLevel] = [old, whole].map(one => one.split("/").includes(unquoted(match)));
-        if (text.includes("level(") && isOldLevel && !isNewLevel)
-          throw new Error("it recognises the old topic by one of its levels");
-        return text.includes("topic") && match === quoted(old) ? quoted(whole) : match;
+        if (watching && text.includes("topic") && match === quoted(old)) return quoted(whole);
+        if ((watching || lines.some(line => isWithin(line, "$alarms"))) && /topic|level\(/.test(text))
+          checkLeftover(unquoted(match), matchesLevels);
+        return match;
+      }
+      if (topic ? unquoted(topic) !== old : !watching) {
+        checkLeftover(unquoted(topic));
+        return match;
       }
       const next = follow(unquoted(field), !topic);
       if (!topic && next.field === unquoted(field)) return match;
@@ -60,7 +80,11 @@ export function moveOptions(options, old, successorOf) {
   }
   if (lines.some(line => line.split("->")[1]?.trim() === old)) throw new Error("it publishes to the old topic");
   if (options.device) moved.device = [options.device].flat().map(topic => (topic === old ? whole : topic));
-  if (!watching) return moved;
+  const devices = [moved.device ?? []].flat();
+  if (!watching) {
+    for (const filter of devices) checkLeftover(filter);
+    return moved;
+  }
   if (options.field) moved.field = follow(String(options.field), true).field;
   const next = target ?? follow(undefined, true);
   if (options.device && isAlone && next.topic !== old) moved.device = topicsOfDevice(next);
@@ -71,5 +95,6 @@ export function moveOptions(options, old, successorOf) {
   );
   if (moved.topic.some(line => fits(filterOf(line), next.topic))) return moved;
   if (watching.includes("->")) throw new Error("its filter does not match the new device");
+  if (devices.some(filter => fits(filter, old))) moved.device = [...devices, next.topic];
   return {...moved, topic: [...lines, next.topic]};
 }

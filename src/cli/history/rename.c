@@ -174,9 +174,15 @@ cli_rename(int argc, char **argv)
         return code;
     const char *given = options_text(&o, "at"), *factor = options_text(&o, "factor");
     if (options_flag(&o, "list") != (o.operand_count == 0) ||
-        options_flag(&o, "undo") != (o.operand_count == 1) ||
-        ((given || factor || options_flag(&o, "move")) && o.operand_count < 2)) {
+        options_flag(&o, "undo") != (o.operand_count == 1)) {
         cli_sayf(&o, "give OLD NEW, or --undo OLD, or --list\n");
+        return EXIT_USAGE;
+    }
+    if ((given || factor || options_flag(&o, "move")) && o.operand_count < 2) {
+        cli_sayf(&o, "--%s works only with OLD NEW: leave it out\n",
+                 given    ? "at"
+                 : factor ? "factor"
+                          : "move");
         return EXIT_USAGE;
     }
     if (given && !correction_read_time(given, at)) {

@@ -7,6 +7,7 @@
 #include "server/sections/rule.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
+#include <fnmatch.h>
 #include <pcre2.h>
 
 /* The pattern matches value('FIELD'), value_of('TOPIC', 'FIELD') and their kin, or else 'TEXT'. */
@@ -21,9 +22,9 @@ struct move {
     struct buf                text; /* the new value of an option */
     const char               *problem;
     /* The first passes find these facts. */
-    bool has_old, has_new, has_others; /* what the option `topic` matches */
-    bool reads_moved, reads_unmoved;   /* fields of the section's own messages */
-    bool is_moving;                    /* the section has to watch the new topic */
+    bool has_old, has_new, has_others, has_states; /* what the option `topic` matches */
+    bool reads_moved, reads_unmoved;               /* fields of the section's own messages */
+    bool is_moving;                                /* the section has to watch the new topic */
 };
 
 static struct str
@@ -44,13 +45,37 @@ is_label(struct str text, struct str topic)
            (rest.n == 0 || str_starts(rest, STR(": ")) || str_starts(rest, STR(" › ")));
 }
 
+/* `text` is a literal of SQL, which may have the wildcards of LIKE or GLOB. */
 static bool
-has_level(struct str topic, struct str level)
+matches_levels(struct str text, struct str topic)
 {
-    while (topic.n > 0)
-        if (str_eq(str_take_until(&topic, '/'), level))
-            return true;
-    return false;
+    struct buf pattern = {0}, path = {0};
+    buf_sayf(&pattern, "*/%.*s/*%c", STR_ARG(text), 0);
+    buf_sayf(&path, "//%.*s/%c", STR_ARG(topic), 0);
+    for (uint8_t *at = pattern.p; *at != 0; at++)
+        *at = *at == '%' ? '*' : *at == '_' ? '?' : *at;
+    bool is_match = fnmatch((const char *)pattern.p, (const char *)path.p, 0) == 0;
+    buf_fini(&pattern);
+    buf_fini(&path);
+    return is_match;
+}
+
+static bool
+is_within(struct str text, struct str topic)
+{
+    return str_starts(text, topic) && (text.n == topic.n || text.p[topic.n] == '/');
+}
+
+/* A filter or literal that stays must not select the old topic without the new one.  The states of
+ * a topic's alarms, and the topics below it, count as the topic. */
+static void
+check_leftover(struct move *m, struct str text, bool (*matches)(struct str, struct str))
+{
+    const struct str from = m->r->from.topic, to = m->r->to.topic;
+    text = str_starts(text, STR(ALARM_TOPICS)) ? alarm_topic_strip(text) : text;
+    if ((matches(text, from) && !matches(text, to)) ||
+        (!m->r->from.field.p && is_within(text, from) && !is_within(text, to)))
+        m->problem = "it selects the old topic in a way that has to be changed by hand";
 }
 
 /* Appends what replaces one match in an expression.  Returns false if the match stays. */
@@ -60,19 +85,22 @@ move_match(struct move *m, struct str value, const struct str *group)
     const struct replacement *r = m->r;
     const struct str from = double_quotes(m, r->from.topic), to = double_quotes(m, r->to.topic);
     bool             is_own = group[TOPIC].n == 0;
-    if (is_own ? !m->has_old : !str_eq(group[TOPIC], from))
-        return false;
     if (group[FUNCTION].n == 0) {
-        if (m->is_moving && str_holds(value, STR("level(")) && has_level(from, group[TEXT]) &&
-            !has_level(to, group[TEXT]))
-            m->problem = "it recognises the old topic by one of its levels";
         /* A key of json_object() may have the same name as the topic. */
+        bool reads_topic = str_holds(value, STR("topic"));
         if (!m->is_moving || !is_label(group[TEXT], from) ||
-            (group[MATCH].p != value.p && !str_holds(value, STR("topic"))))
+            (group[MATCH].p != value.p && !reads_topic)) {
+            if ((m->is_moving || m->has_states) && (reads_topic || str_holds(value, STR("level("))))
+                check_leftover(m, group[TEXT], matches_levels);
             return false;
+        }
         buf_sayf(&m->text, "'%.*s%.*s'", STR_ARG(to),
                  STR_ARG(str_cut(group[TEXT], from.n, SIZE_MAX)));
         return true;
+    }
+    if (is_own ? !m->has_old : !str_eq(group[TOPIC], from)) {
+        check_leftover(m, group[TOPIC], str_eq);
+        return false;
     }
     bool is_moved = !r->from.field.p || str_eq(group[FIELD], double_quotes(m, r->from.field));
     m->reads_moved |= is_own && is_moved;
@@ -137,9 +165,12 @@ move_topic(struct move *m, struct str value)
     m->has_old |= filter_match(rule.from, from);
     m->has_new |= filter_match(rule.from, to);
     m->has_others |= !str_eq(rule.from, from);
-    if (m->is_moving && str_eq(rule.from, from)) {
+    m->has_states |= str_starts(value, STR(ALARM_TOPICS));
+    if (!filter_match(rule.from, from)) {
+        check_leftover(m, rule.from, filter_match);
+    } else if (m->is_moving && str_eq(rule.from, from)) {
         insert_topic(m, value, rule.from);
-    } else if (m->is_moving && !m->has_new && filter_match(rule.from, from)) {
+    } else if (m->is_moving && !m->has_new) {
         buf_sayf(&m->text, "%.*s\n%.*s", STR_ARG(value), STR_ARG(to));
         if (rule.to.n > 0 && bridge_rule_map(&rule, from, &copy))
             buf_sayf(&m->text, " -> %.*s", STR_ARG(buf_str(&copy)));
@@ -192,7 +223,9 @@ move_value(struct move *m, struct str name, struct str value)
 {
     const struct replacement *r = m->r;
     buf_reset(&m->text);
-    if (str_eq(name, STR("topic"))) {
+    /* In an alarm with several topics, each `device` equals a line `topic`. */
+    if (str_eq(name, STR("topic")) ||
+        (str_eq(name, STR("device")) && m->is_moving && m->has_others)) {
         move_topic(m, value);
     } else if (str_lists(STR("when, until, message, body, query, changed, level"), name)) {
         if (m->has_old && str_eq(value, STR("(hidden)")) && !str_eq(r->from.field, r->to.field))
@@ -204,8 +237,10 @@ move_value(struct move *m, struct str name, struct str value)
         m->reads_unmoved |= !is_moved;
         return is_moved ? r->to.field : value;
     } else if (str_eq(name, STR("device")) &&
-               (m->is_moving ? !m->has_others : !r->from.field.p && str_eq(value, r->from.topic))) {
+               (m->is_moving || (!r->from.field.p && str_eq(value, r->from.topic)))) {
         move_device(m, value);
+    } else if (str_eq(name, STR("device")) && !r->from.field.p) {
+        check_leftover(m, value, str_eq);
     } else if (str_eq(name, STR("link")) && m->is_moving) {
         move_link(m, value);
     } else if (str_eq(name, STR("title")) && m->is_moving && is_label(value, r->from.topic)) {
@@ -252,6 +287,7 @@ section_move(const struct view *section, const struct replacement *r, struct buf
     /* Options come in any order, so one pass finds the topics, and a second one the fields. */
     write_options(&m, &options.all, out);
     write_options(&m, &options.all, out);
+    m.problem   = NULL;
     m.is_moving = m.has_old && (m.reads_moved || !r->from.field.p);
     write_options(&m, &options.all, out);
     if (m.reads_moved && m.has_others && (r->factor.n > 0 || !str_eq(r->from.field, r->to.field)))

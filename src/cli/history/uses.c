@@ -5,6 +5,7 @@
 #include "cli/print/plain.h"
 #include "cli/pubsub/retained.h"
 #include "client/handle.h"
+#include "codec/http_url.h"
 #include "codec/json_write.h"
 #include "core/topics/filter.h"
 
@@ -98,6 +99,31 @@ visit_difference(struct job *j, const struct view *v)
 }
 
 static void
+visit_mute(struct job *j, const struct view *v)
+{
+    const struct str filter = copy_member(j, v, "topic");
+    if (filter_match(filter, j->r.from.topic) && !filter_match(filter, j->r.to.topic))
+        note_use(j, STR("mute"), view_raw(v, "alarm"), STR("it does not cover the new topic"));
+}
+
+static void
+warn_of_unwatched_silence(struct job *j, const struct view *section)
+{
+    struct view options;
+    struct buf  path = {0};
+    const char *body;
+    buf_sayf(&path, "/latest/");
+    CHECK(http_path_encode(&path, j->r.to.topic) == ERR_OK);
+    buf_append(&path, STR("\0"));
+    if (view_open(&options, view_raw(section, "options")) && view_get(&options, "silent") &&
+        hearsay_call(j->broker, "GET", (const char *)path.p, &body, &(size_t){0}) != HEARSAY_OK)
+        fprintf(j->report,
+                "warning: alarm %.*s cannot watch the new topic before its first message\n",
+                STR_ARG(view_raw(section, "name")));
+    buf_fini(&path);
+}
+
+static void
 visit_section(struct job *j, const struct view *v)
 {
     const struct str kind = view_raw(v, "kind"), name = view_raw(v, "name");
@@ -114,6 +140,8 @@ visit_section(struct job *j, const struct view *v)
         note_use(j, kind, name, check_status(j, handle_call(j->broker, &put, &body, &(size_t){0})));
     else if (problem)
         note_use(j, kind, name, str_of(problem));
+    if (problem && !*problem && j->moves)
+        warn_of_unwatched_silence(j, v);
     buf_fini(&options);
 }
 
@@ -247,6 +275,7 @@ uses_report(struct hearsay *h, const struct options *o, const struct view *renam
     j.r.factor = arena_copy(&j.arena, view_raw(rename, "factor"));
     visit_list(&j, "/cluster", "differences", visit_difference);
     visit_list(&j, "/sections", "sections", visit_section);
+    visit_list(&j, "/alarms", "muted", visit_mute);
     bool is_in_place = strcmp(o->operand[0], o->operand[1]) == 0;
     for (struct str rest = is_in_place ? STR("") : read_messages(&j, BOARDS "+"); rest.n > 0;) {
         const struct str topic = str_take_until(&rest, '\0');

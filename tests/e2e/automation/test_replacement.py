@@ -66,6 +66,14 @@ def test_the_command_names_and_moves_the_uses(cluster, tmp_path):
     assert move(broker, "last", "spare").returncode == 0
     wait_for(lambda: not broker.http("GET", "/alarms").json()["alarms"], 30, "the end of the old sensor's alarm")
 
+    put(broker, "alarm/quiet", json.dumps({"topic": "p", "silent": "1h"}))
+    assert broker.http("POST", "/alarms/local/mute?for=1h&topic=shed/a", "", ADA).status == 200
+    assert "left behind: mute local" in move(broker, "shed/a", "shed/b").stdout
+    assert "warning: alarm quiet cannot watch" in move(broker, "p", "q").stdout
+    broker.publish("r", "1")
+    assert move(broker, "q", "r").stdout.endswith("moved: alarm quiet\n")
+    assert "--move works only" in move(broker, "--undo", "q").stderr
+
 
 COMMAND_MOVES = [
     ("t/a/S t/b/S", "alarm", "topic = t/{a|b}/S; when = value(); no-data = 1h; device = +/{a|b}/#", None),
