@@ -10,6 +10,7 @@
 
 const TITLE = "ifnull(text('title'), text('alarm'))";
 const IS_ON = "text('state') = 'on'";
+const IS_LOUD = `${IS_ON} OR text('fired') IS NOT NULL`;
 const DISCORD_NO_PREVIEW = 4;
 const DISCORD_SILENT = 4096;
 
@@ -24,7 +25,7 @@ export const SERVICES = {
     options: (url, link) => ({
       url,
       body: "text('message')",
-      query: `json_object('title', ${TITLE}, 'click', ${link}, 'priority', iif(${IS_ON}, 'high', 'low'))`,
+      query: `json_object('title', ${TITLE}, 'click', ${link}, 'priority', iif(${IS_LOUD}, 'high', 'low'))`,
     }),
   },
   slack: {
@@ -42,7 +43,7 @@ export const SERVICES = {
       url: url.replace("/api/webhooks/", "/api/v10/webhooks/") + (url.includes("?") ? "" : "?wait=true"),
       body:
         `json_object('content', substr(${chatText(link)}, 1, 2000), 'allowed_mentions', json_object('parse', json_array()), ` +
-        `'flags', iif(${IS_ON}, ${DISCORD_NO_PREVIEW}, ${DISCORD_NO_PREVIEW + DISCORD_SILENT}))`,
+        `'flags', iif(${IS_LOUD}, ${DISCORD_NO_PREVIEW}, ${DISCORD_NO_PREVIEW + DISCORD_SILENT}))`,
     }),
   },
   json: {

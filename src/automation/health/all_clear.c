@@ -27,7 +27,7 @@ all_clear_write(struct str subject, struct buf *out)
     else if (str_eq(group, STR("sections")))
         buf_sayf(out, "The %.*s %.*s has stopped failing.", STR_ARG(owner), STR_ARG(subject));
     else if (str_eq(subject, STR("gone")))
-        buf_sayf(out, "The broker %.*s is no longer missing.", STR_ARG(owner));
+        buf_sayf(out, "The trouble with the broker %.*s is over.", STR_ARG(owner));
     else
         buf_sayf(out, "The trouble with the %.*s of the broker %.*s is over.", STR_ARG(subject),
                  STR_ARG(owner));

@@ -20,6 +20,8 @@
 
 #define BROKERS "$SYS/brokers/"
 #define SECTIONS "$SYS/sections/"
+#define SOON_FULL "will soon be full"
+#define NO_STORE "cannot store: its disk is full, fails or hangs"
 #define CERTIFICATE_MS (14 * DAY_MS)
 
 enum {
@@ -163,9 +165,8 @@ check_members(struct troubles *t, const struct cluster_view *view)
                        name);
         else if (!m->self && !m->able)
             note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S, "The broker %s %s.", name,
-                       m->illness == ILLNESS_NO_STORE
-                           ? "cannot store: its disk is full, fails or hangs"
-                           : "cannot serve: see 'hearsay status' there");
+                       m->illness == ILLNESS_NO_STORE ? NO_STORE
+                                                      : "cannot serve: see 'hearsay status' there");
     }
 }
 
@@ -278,13 +279,19 @@ check_disk(struct troubles *t, const struct server *s, const struct cluster_view
     const struct subject   subject = make_subject(BROKERS, t->self, "disk");
     const struct disk_mark mark    = disk_mark_of(s->counters.disk_bytes, s->config->disk_reserve);
     uint64_t               free_bytes   = s->counters.disk_free_bytes;
-    uint64_t               wanted_bytes = find_fault(t, subject) ? mark.high_bytes : mark.low_bytes;
+    const struct fault    *known        = find_fault(t, subject);
+    uint64_t               wanted_bytes = known ? mark.high_bytes : mark.low_bytes;
     if (!view->disk_works)
         note_fault(t, subject, 0, "The disk of the broker %s %s.", t->self,
                    view->ready.disk_hangs ? "hangs" : "is full or fails");
     else if (s->counters.disk_bytes > 0 && free_bytes < wanted_bytes)
-        note_fault(t, subject, 0, "The disk of the broker %s will soon be full: %llu MiB are free.",
-                   t->self, (unsigned long long)(free_bytes >> 20));
+        note_fault(t, subject, 0,
+                   "The disk of the broker %s " SOON_FULL ": less than %llu MiB are free.", t->self,
+                   (unsigned long long)(free_bytes >> 20) + 1);
+    /* A warning keeps its sentence, so the broker reports the worse news as its peers would. */
+    if (!view->disk_works && known && strstr(known->sentence, SOON_FULL))
+        note_fault(t, make_subject(BROKERS, t->self, "gone"), 0, "The broker %s " NO_STORE ".",
+                   t->self);
 }
 
 /* packaging/hearsay-backup.service creates and removes this file.  It is in the working directory,

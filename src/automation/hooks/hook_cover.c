@@ -7,27 +7,24 @@
 #include "automation/alarms/alarm_state.h"
 
 enum {
-    /* The subject "disk" may be a mere warning.  If the disk fills up later than this after that
-     * state, the phone hears of both. */
-    WARNING_SPEAKS_MS = 300000,
-    GRACE_SCANS       = 30,
-    ROWS_MAX          = 20000, /* the states of further topics are posted */
+    GRACE_SCANS = 30,
+    ROWS_MAX    = 20000, /* the states of further topics are posted */
 };
 
 /* What a state "on" says about a disk. */
 struct symptom {
-    uint64_t    disk; /* the hash of the broker's name; 0: the state concerns no disk */
-    struct wall speaks_until;
+    uint64_t disk;    /* the hash of the broker's name; 0: the state concerns no disk */
+    bool     is_full; /* a mere warning speaks for no other state */
 };
 
 /* A topic that is on. */
 struct cover_row {
-    struct list    link;
-    uint64_t       topic, lamport;
-    uint64_t       unstored_lamport; /* 0 unless the topic's last request came from memory */
-    struct symptom spoken;           /* zero unless the state is a speaker */
-    bool           is_covered;
-    uint32_t       idle_scans; /* since a scan last found a reason to keep the row */
+    struct list link;
+    uint64_t    topic, lamport;
+    uint64_t    unstored_lamport; /* 0 unless the topic's last request came from memory */
+    uint64_t    spoken_disk;      /* 0 unless the state is a speaker */
+    bool        is_covered;
+    uint32_t    idle_scans; /* since a scan last found a reason to keep the row */
 };
 
 #define ROW_OF(node) LIST_OF(node, struct cover_row, link)
@@ -42,22 +39,23 @@ find_symptom(const struct hook_cover *c, const struct entry *state)
     if (!headers_have_line(state->headers, STR(ALARM_STAMP_HEADER)))
         return (struct symptom){0};
     if (filter_match(STR("$SYS/sections/alarm/+"), subject) && headers_have_qos_0(state->headers))
-        return (struct symptom){hash64(state->origin), {INT64_MAX}};
+        return (struct symptom){hash64(state->origin), true};
     if (filter_match(STR("$SYS/brokers/+/gone"), subject) && !c->is_member_absent)
-        return (struct symptom){broker, {INT64_MAX}};
+        return (struct symptom){broker, true};
     if (filter_match(STR("$SYS/brokers/+/disk"), subject))
-        return (struct symptom){broker, {state->wall.ms + WARNING_SPEAKS_MS}};
+        return (struct symptom){broker, headers_have_qos_0(state->headers) &&
+                                            broker == hash64(state->origin)};
     return (struct symptom){filter_match(STR("$SYS/brokers/+/statistics"), subject) ? broker : 0,
-                            {0}};
+                            false};
 }
 
 static bool
 has_speaker(struct hook_cover *c, const struct entry *state)
 {
     const uint64_t disk = find_symptom(c, state).disk;
-    for (struct list *at = c->rows.next; at != &c->rows && ROW_OF(at)->spoken.disk != 0;
+    for (struct list *at = c->rows.next; at != &c->rows && ROW_OF(at)->spoken_disk != 0;
          at              = at->next)
-        if (ROW_OF(at)->spoken.disk == disk && state->wall.ms < ROW_OF(at)->spoken.speaks_until.ms)
+        if (ROW_OF(at)->spoken_disk == disk)
             return true;
     return false;
 }
@@ -70,7 +68,7 @@ add_row(struct hook_cover *c, struct cover_row value)
         return NULL;
     struct cover_row *r = memcpy(mem_new(sizeof *r), &value, sizeof *r);
     map_add(&c->by_topic, r->topic, r);
-    list_push_back(r->spoken.disk != 0 ? c->rows.next : &c->rows, &r->link);
+    list_push_back(r->spoken_disk != 0 ? c->rows.next : &c->rows, &r->link);
     return r;
 }
 
@@ -107,8 +105,8 @@ hook_cover_hides(struct hook_cover *c, const struct entry *state)
         return false;
     struct cover_row row = {
         .topic = topic, .lamport = state->lamport, .is_covered = has_speaker(c, state)};
-    if (!row.is_covered)
-        row.spoken = symptom;
+    if (!row.is_covered && symptom.is_full)
+        row.spoken_disk = symptom.disk;
     return add_row(c, row) && row.is_covered;
 }
 

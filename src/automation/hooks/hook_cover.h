@@ -1,8 +1,8 @@
 /* hook_cover.h - lets a hook with `merge` report a full disk once.
  *
  * A full disk raises many states: up to three of the broker's own alarm, and one for each alarm
- * that goes blind.  Their topics identify them.  The first one is the disk's *speaker*.  The others
- * are *covered*: the hook posts neither them nor their all-clears.
+ * that goes blind.  Their topics identify them.  The first one that is more than a warning is the
+ * disk's *speaker*.  Later ones are *covered*: the hook posts neither them nor their all-clears.
  *
  * A topic does not prove the cause, so a cover only postpones a state.  The audit shows the cover
  * the present states, and posts one that is still on a minute after its speaker has ended.  By

@@ -55,13 +55,16 @@ a_warning_hides_no_worse_news(void **unused)
     (void)unused;
     struct hook_cover c;
     hook_cover_init(&c);
-    assert_false(hook_cover_hides(&c, ON(OWN "a:1/disk", 1)));
-    assert_false(hook_cover_hides(&c, ON(OWN "b:1/disk", 2)));
+    struct entry *warning = ON(OWN "a:1/disk", 1);
+    warning->headers      = STR(ALARM_STAMP_HEADER "1\n");
+    assert_false(hook_cover_hides(&c, warning));
+    assert_false(hook_cover_hides(&c, ON(OWN "b:1/disk", 1)));
+    assert_false(hook_cover_hides(&c, ON(OWN "b:1/gone", 2)));
+    assert_false(hook_cover_hides(&c, ON(BLIND("x"), 2)));
     assert_true(hook_cover_hides(&c, ON(OWN "a:1/gone", 3)));
-    assert_false(hook_cover_hides(&c, ON(BLIND("x"), 3600)));
     assert_true(hook_cover_hides(&c, ON(BLIND("y"), 7200)));
     c.is_member_absent = true;
-    assert_int_equal(count_releases(&c, ON(OWN "a:1/disk", 1), ON(OWN "a:1/gone", 3)), 1);
+    assert_int_equal(count_releases(&c, ON(BLIND("x"), 2), ON(OWN "a:1/gone", 3)), 1);
     hook_cover_fini(&c);
 }
 

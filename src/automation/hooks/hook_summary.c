@@ -13,7 +13,7 @@ enum { SENTENCES_MAX = 5, SENTENCES_BYTES_MAX = 1200, MESSAGE_BYTES_MAX = 1600 }
 /* The states of one topic. */
 struct line {
     const struct entry *newest;
-    const struct entry *on; /* the newest "on", or NULL */
+    const struct entry *on; /* the newest breach, or else the newest lack of data, or NULL */
 };
 
 /* Returns a string of the state with its escapes, or an empty text. */
@@ -26,8 +26,8 @@ find_text(const struct entry *state, const char *key)
                : STR("");
 }
 
-/* Appends the lines that are on, or the others.  If an alarm has come and gone, both sentences
- * appear, since the phone has not heard the first one. */
+/* Appends the lines that are on, or the others.  If an all-clear or a lack of data has followed a
+ * breach, both sentences appear, since the phone has not heard the first one. */
 static void
 write_lines(const struct line *lines, uint32_t count, bool is_on, const char *name_key,
             struct buf *out)
@@ -36,10 +36,10 @@ write_lines(const struct line *lines, uint32_t count, bool is_on, const char *na
     struct buf names  = {0};
     bool       is_cut = false;
     for (const struct line *l = lines; l < lines + count; l++) {
-        if ((l->newest == l->on) != is_on)
+        if (alarm_state_is_on(l->newest->body) != is_on)
             continue;
         if (name_count == 0 && sentence_count++ < SENTENCES_MAX) {
-            struct str before = find_text(is_on ? NULL : l->on, "message");
+            struct str before = find_text(l->on == l->newest ? NULL : l->on, "message");
             struct str text   = find_text(l->newest, "message");
             if (out->n + before.n + text.n <= SENTENCES_BYTES_MAX) {
                 buf_sayf(out, "%s%.*s%s%.*s", out->n > 0 ? "\\n" : "", STR_ARG(before),
@@ -75,7 +75,9 @@ collect_lines(const struct entry *const *states, uint32_t count, struct line *li
             map_add(&by_topic, hash64(states[i]->topic), l);
         }
         l->newest = states[i];
-        l->on     = alarm_state_is_on(states[i]->body) ? states[i] : l->on;
+        if (alarm_state_is_on(states[i]->body) &&
+            (!l->on || find_text(l->on, "reason").n > 0 || find_text(states[i], "reason").n == 0))
+            l->on = states[i];
     }
     map_fini(&by_topic);
     return line_count;
@@ -98,12 +100,13 @@ hook_summary_make(const struct entry *const *states, uint32_t count, bool lists_
     struct entry     summary    = *states[count - 1];
     const struct str alarm      = find_text(&summary, "alarm");
     struct buf       message    = {0};
-    bool             is_mixed   = false;
-    uint32_t         on_count   = 0;
+    bool             is_mixed = false, has_fired = false;
+    uint32_t         on_count = 0;
     for (const struct line *l = lines; l < lines + line_count; l++) {
-        is_mixed = is_mixed || !str_eq(find_text(l->newest, "alarm"), alarm);
-        on_count += l->newest == l->on;
-        if (l->newest == l->on)
+        is_mixed  = is_mixed || !str_eq(find_text(l->newest, "alarm"), alarm);
+        has_fired = has_fired || l->on;
+        on_count += alarm_state_is_on(l->newest->body);
+        if (alarm_state_is_on(l->newest->body))
             summary = *l->newest;
     }
     write_lines(lines, line_count, true, is_mixed ? "title" : "topic", &message);
@@ -114,6 +117,8 @@ hook_summary_make(const struct entry *const *states, uint32_t count, bool lists_
     copy_text(&summary, "alarm", body);
     copy_text(&summary, "topic", body);
     copy_text(&summary, "reason", body);
+    if (has_fired && on_count == 0)
+        render(body, STR(",\"fired\":true"));
     if (is_mixed && on_count != 1) {
         buf_sayf(body, ",\"title\":\"%u alarms %s\"", on_count > 0 ? on_count : line_count,
                  on_count > 0 ? "are on" : "have ended");

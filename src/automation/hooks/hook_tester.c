@@ -52,10 +52,14 @@ on_answer(void *ctx, const struct http_client_answer *answer)
 static const char *
 send_sample(struct hook_tester *t, const struct hook_options *o, struct entry *e)
 {
-    struct hook_post post;
-    if (!hook_options_shape_body(o, e, &(struct failure_tally){0}))
+    struct hook_post     post;
+    struct failure_tally failures = {0};
+    if (!hook_options_shape_body(o, e, &failures))
         return "the hook's `body` has no value for the test message: give the test a body like "
                "those of real messages";
+    if (o->query && failures.count > 0)
+        return "the hook's `query` gives no JSON object for the test message: use json_object(), "
+               "or give the test a body like those of real messages";
     bool fits = hook_post_make_extra(&post, o, e, 0);
     render(&post.headers, STR("Hearsay-Test: 1\n"));
     if (fits)

@@ -10,8 +10,9 @@ import pytest
 
 from support.cluster import hearsay, wait_for
 from support.endpoint import Endpoint
-from support.hooks import NOBODY, WATCHED, hook, recipe, reports, start, write
+from support.hooks import NOBODY, WATCHED, hook, recipe, reports, start, told, write
 from support.ntfy import NTFY, notifications, start_ntfy
+from support.reloading import reload
 
 pytestmark = pytest.mark.loopback_only
 needs_ntfy = pytest.mark.skipif(
@@ -94,6 +95,9 @@ def test_query_adds_only_its_own_parameters(cluster):
     assert urllib.parse.parse_qsl(first.path.removeprefix("/x?")) == [("key", "1"), (hostile, hostile), ("n", "2")]
     assert (first.body, second.path) == (b"hello", "/y?key=1")
     assert "not a JSON object" in reports(broker)["h"]["last_error"]
+    test = ["hook", "test", "h", "--data", broker.data, "--body"]
+    assert "`query`" in hearsay(*test, "no object").stderr
+    assert hearsay(*test, "{}").returncode == 0
 
 
 @pytest.mark.ci
@@ -110,3 +114,14 @@ def test_options_that_cannot_work_are_refused(cluster):
         write(cluster, "bad.conf", section)
         done = hearsay("broker", "--check-config", "--config", os.path.join(cluster.folder, "bad.conf"))
         assert done.returncode != 0 and words in done.stderr
+
+
+@pytest.mark.long
+def test_a_full_disk_is_reported_after_its_warning(cluster):
+    phone, disk = Endpoint(cluster), os.statvfs(cluster.folder)
+    free, section = disk.f_bavail * disk.f_frsize, hook("phone", phone.url, "merge = yes", topic="$alarms/#")
+    broker = start(cluster, WATCHED, f"disk-reserve = {free * 2 // 3}\n", section)
+    phone.wait(1)
+    reload(broker, WATCHED, f"disk-reserve = {free * 2}\n", section)
+    wait_for(lambda: told(phone, "/gone"), 150, "the state of the full disk")
+    assert "its disk is full" in broker.cli("alarms").stdout

@@ -88,11 +88,21 @@ SCENARIO(more_states_than_the_queue_holds_do_not_block_other_alarms)
 
 SCENARIO(a_summary_has_the_present_state_and_tells_what_has_come_and_gone)
 {
-    start_with(1, "no", "");
+    start_with(1, "no", "query = json_object('loud', text('fired') IS NOT NULL)");
     for (int i = 1; i <= 6; i++)
         expect_http(201, A, "POST /topics/freezer", i % 2 ? "1" : "0");
     expect_after(UINT64_C(2) * TURN_MS, "on off*5");
     expect_text(last_message, "Warm. Freezer is back to normal.");
+    expect_text(last_url, "http://web/?loud=1");
+}
+
+SCENARIO(a_lack_of_data_hides_no_breach_that_has_waited)
+{
+    start_with(1, "no",
+               "[alarm \"low\"]\ntopic = plug/+\nwhen = value() < 0\nno-data = 9s\nmessage = Low.");
+    set_plugs(A, 1, 2, -1);
+    expect_after(TURN_MS, "on on*3");
+    expect_that(strstr(last_message, "Low. plug/2 has had no fresh value"));
 }
 
 /* Returns an alarm for each plug, as the web UI creates them. */
