@@ -192,8 +192,10 @@ on_job_done(void *ctx, void *job)
     blob_drop(j->settings.deletions);
     vector_fini(&x->cursor);
     vector_fini(&x->committed);
-    x->cursor          = j->cursor;
-    x->committed       = j->committed;
+    x->cursor    = j->cursor;
+    x->committed = j->committed;
+    if (j->status.refused > x->status.refused)
+        x->refusal_shown_until = mono_after(server_now(ctx), HOUR_MS);
     bool has_recovered = x->status.failure != ERR_OK && j->status.failure == ERR_OK;
     x->status          = j->status;
     broker_set_stamp_floor(server_broker(ctx), x->status.stamp);

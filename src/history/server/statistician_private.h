@@ -104,7 +104,7 @@ struct statistician {
     uint64_t        held_lsn;    /* as last passed to the store */
 
     uint64_t    refused_count; /* readings that a limit has kept from reaching the log */
-    struct mono refusal_warning_at;
+    struct mono refusal_warning_at, refusal_shown_until; /* in the trace; in the status */
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */

@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+enum { SECTIONS_TEXT_BYTES = 300 }; /* the advice has to fit behind the list */
+
 static void
 name_lowered_time(const char *option, int64_t old_ms, int64_t new_ms, struct buf *out)
 {
@@ -18,6 +20,34 @@ name_lowered_time(const char *option, int64_t old_ms, int64_t new_ms, struct buf
     config_time_text((uint64_t)old_ms, out);
     buf_sayf(out, " to ");
     config_time_text((uint64_t)new_ms, out);
+}
+
+static void
+name_time(const char *key, uint32_t seconds, struct buf *out)
+{
+    if (seconds == 0)
+        return;
+    buf_sayf(out, " %s = ", key);
+    config_time_text(seconds * UINT64_C(1000), out);
+}
+
+/* The file has only a hash of the earlier times, so the list includes the unchanged ones. */
+static void
+name_section_times(const struct config_topics *topics, struct buf *out)
+{
+    buf_sayf(out, "%sthe times in the [topic] sections have changed to",
+             out->n > 0 ? ", and " : "");
+    for (const struct topic_rule *r = topics->rule; r < topics->rule + topics->count; r++) {
+        if (r->statistics_s == 0 && r->readings_s == 0)
+            continue;
+        if (out->n > SECTIONS_TEXT_BYTES) {
+            buf_sayf(out, " and more");
+            break;
+        }
+        buf_sayf(out, " [topic \"%.*s\"]", STR_ARG(r->filter));
+        name_time("statistics", r->statistics_s, out);
+        name_time("readings", r->readings_s, out);
+    }
 }
 
 /* Writes the options that would remove more than the limits in force into an empty buffer.  Returns
@@ -37,8 +67,7 @@ name_lowered_options(const struct server *s, struct buf *out)
         config_value_text(s->config, config_row_named("statistics-bytes"), out);
     }
     if (wanted.durations != 0 && wanted.durations != kept.durations)
-        buf_sayf(out, "%sa time for statistics or readings in the [topic] sections has changed",
-                 out->n > 0 ? ", and " : "");
+        name_section_times(&s->config->topics, out);
     return out->n > 0;
 }
 
@@ -136,6 +165,7 @@ server_note_refused_readings(struct server *s, uint64_t count, struct str reason
     if (count == 0 || !statistician_is_on(s))
         return;
     x->refused_count += count;
+    x->refusal_shown_until = mono_after(server_now(s), HOUR_MS);
     if (!mono_reached(server_now(s), x->refusal_warning_at))
         return;
     x->refusal_warning_at = mono_after(server_now(s), HOUR_MS);
@@ -158,6 +188,11 @@ warnings_write(const struct server *s, char *to, size_t bytes)
                  choose_joint(&text));
     name_missing_readings(s, &text);
     name_lack_of_room(s, &text);
+    if (!mono_reached(server_now(s), s->statistician->refusal_shown_until))
+        buf_sayf(&text,
+                 "%sa limit has kept out readings in the last hour. The broker's log names the "
+                 "limit and the topics",
+                 choose_joint(&text));
     const char *obstacle = settling_find_obstacle(s);
     if (obstacle)
         buf_sayf(&text, "%smessages = no has no effect, because %s", choose_joint(&text), obstacle);

@@ -75,14 +75,29 @@ probe_rows(struct statistics *st, const struct kept_series *s, struct span times
     s->topic->day_bytes[HOURS] += weight * ROW_SLACK * HOURS_A_DAY * hour_bytes;
 }
 
-/* The day before the last one is the better measure, because it is complete. */
+/* Returns true if all the topic's readings of the day have arrived since yesterday. */
+static bool
+is_backfilled(struct statistics *st, const struct kept_topic *t, int64_t day)
+{
+    int64_t yesterday = time_index(st->state.aged_ms, DAY_MS) - 1;
+    return t->block_bytes > 0 &&
+           keeper_number(st, BIND(st, BLOCKS_DUE, day, t->messages.id, yesterday), NO_KEY) ==
+               NO_KEY;
+}
+
+/* The day before the last one is the better measure, because it is complete.  A new topic is
+ * assumed to write in every step until it shows otherwise, so that early forecasts err low. */
 static void
 measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
 {
     int64_t head_bytes = BLOCK_HEAD_BYTES;
     t->day_block_bytes = t->day_bytes[STEPS] = t->day_bytes[HOURS] = 0;
-    if (t->messages.last_day < day - 1)
+    int64_t last_day                                               = t->messages.last_day;
+    if (t->block_bytes == 0 && t->messages.first_day >= day && (t->waiting || last_day < day))
+        t->day_bytes[STEPS] = (t->field_count + 1.0) * HOURS_A_DAY * STEPS_AN_HOUR * ROW_BYTES / 2;
+    if (last_day < day - 1 && !is_backfilled(st, t, last_day))
         return;
+    day = last_day < day - 1 ? last_day : day;
     for (const struct kept_series *s = t->messages.next; s; s = s->next)
         head_bytes += FIELD_HEAD_BYTES + (int64_t)s->field.n;
     const struct block_sum last   = sum_blocks(st, t, day, head_bytes),
@@ -94,10 +109,15 @@ measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
         sum.times = span_around((day - 1) * DAY_MS, DAY_MS);
     const struct span whole    = span_around(sum.times.from, DAY_MS);
     bool              has_rate = sum.times.until - sum.times.from >= RATE_MS_MIN;
+    if (!has_rate && st->state.aged_ms - sum.times.from <= HOUR_MS) {
+        sum.times = span_around(sum.times.from, STEP_MS);
+        has_rate  = true;
+    }
     if (!has_rate || time_max(t->messages.first_day, t->first_block_day) * DAY_MS < whole.from)
         sum.times.from = whole.from;
+    int64_t written_ms = time_min(st->state.aged_ms, t->waiting ? t->waiting->times.from : FAR_MS);
     sum.times.until =
-        time_max(sum.times.until, time_min(whole.until, has_rate ? st->state.aged_ms : FAR_MS));
+        time_max(sum.times.until, time_min(whole.until, has_rate ? written_ms : FAR_MS));
     if (t->rule.omits_lines && t->owner->count[OWNED_TOPICS] >= BULK_TOPICS_MIN)
         sum.bytes += BULK_SLACK * sum.full_bytes;
     double days        = (double)(sum.times.until - sum.times.from) / DAY_MS;
@@ -167,7 +187,7 @@ find_full_owners(struct statistics *st, double room)
         const struct usage *u      = &o->usage;
         double              excess = u->bytes - (double)u->block_bytes - u->allowed_bytes;
         if (o->from_ms[HOURS] > st->state.kept_from_ms)
-            excess += 2 * u->day_hour_bytes;
+            excess += u->day_hour_bytes > 0 ? 2 * u->day_hour_bytes : u->bytes / CHANGE_PARTS;
         if (excess >= 0 && room_has_old_steps(st, o)) {
             double days = (double)(st->state.closed_until_ms - o->from_ms[STEPS]) / DAY_MS;
             excess -= ROW_SLACK * (double)o->row_bytes[STEPS] * (1 - 1 / days);
@@ -184,8 +204,7 @@ judge_owner(struct statistics *st, const struct owner *o, double growing_days)
     const struct usage *u    = &o->usage;
     struct forecast    *f    = &st->forecast;
     double              days = fmax(0, (double)st->state.aged_ms / DAY_MS - (double)u->first_day);
-    if (u->day_block_bytes > 0)
-        days = fmin(days, (double)u->largest->block_bytes / u->day_block_bytes);
+    days               = fmin(days, (double)u->largest->block_bytes / fmax(1, u->day_block_bytes));
     double wanted_days = (double)u->readings_ms / DAY_MS;
     days               = o->has_no_room ? 0 : fmin(round(days + growing_days), floor(wanted_days));
     if (f->room == ROOM_NONE || (!o->has_no_room && days >= (double)f->days))
@@ -239,14 +258,18 @@ forecast_update(struct statistics *st)
 {
     struct forecast *f = &st->forecast;
     int64_t hour = time_index(time_min(st->state.closed_until_ms, st->state.aged_ms), HOUR_MS);
-    if (hour != f->hour || st->block_bytes > f->block_bytes + f->block_bytes / CHANGE_PARTS) {
+    int64_t bytes =
+        st->block_bytes + (int64_t)(st->topics.count + st->fields.count) * FIELD_HEAD_BYTES;
+    if (hour != f->hour || bytes > f->block_bytes + f->block_bytes / CHANGE_PARTS ||
+        has_changed(f->file_bytes, st->file_bytes)) {
+        keeper_measure(st);
         int64_t day = 1 - FAR_MS / DAY_MS;
         TOPICS_EACH (t, st)
             day = time_max(day, time_min(t->messages.last_day, time_index(hour, HOURS_A_DAY)));
         TOPICS_EACH (t, st)
             measure_topic(st, t, day);
         f->hour        = hour;
-        f->block_bytes = st->block_bytes;
+        f->block_bytes = bytes;
     } else if (f->file_bytes == st->file_bytes && f->limit == room_limit_bytes(st) &&
                !has_changed(f->spare_bytes, (int64_t)st->settings.spare_bytes)) {
         return;

@@ -53,7 +53,8 @@ owners_admit(struct statistics *st, struct str topic)
 }
 
 /* On the side that has more than half, an owner grows into the last tenth only while it is smaller
- * than the room that is left.  A copy of another file gets whatever that file has admitted. */
+ * than the room that is left.  A copy of another file gets whatever that file has admitted.
+ * The databases have an extra tenth of the notes, so that one alone gets the whole limit. */
 bool
 owners_have_room(struct statistics *st, struct str topic, enum owned kind, int64_t count)
 {
@@ -66,7 +67,8 @@ owners_have_room(struct statistics *st, struct str topic, enum owned kind, int64
     const bool          is_house = o == &st->owners.house;
     const int64_t       own      = (o ? o->count[kind] : 0) + count;
     const int64_t       house    = is_house ? own : st->owners.house.count[kind];
-    const int64_t       left     = limit - total + time_min(house, tenth);
+    const int64_t       extra    = kind == OWNED_NOTES ? time_min(total - house, tenth) : 0;
+    const int64_t       left     = limit - total + time_min(house, tenth) + extra;
     const bool          is_copy  = st->damaged || st->settings.is_refilling;
     if (is_copy || (is_house ? house : total - house) <= limit / 2)
         return left >= 0;

@@ -202,6 +202,7 @@ room_drop_hours(struct statistics *st)
     if (!o)
         return false;
     o->from_ms[HOURS] = find_oldest_ms(st, o, HOURS) + DAY_MS;
+    st->forecast.hour = 0;
     trim_begin(st);
     if (st->now.boot_ms >= st->size_warning_at_ms) {
         struct buf cause = {0};

@@ -1,6 +1,7 @@
 /* Databases and a house share one file.  Each keeps its part of the bytes and of the series, and
  * the forecast says what then happens. */
 #include "history/decode/influx_topic.h"
+#include "history/store/kinds.h"
 #include "tests/long_test.h"
 #include "tests/readings_kit.h"
 
@@ -10,6 +11,7 @@
 #define SERVER_ROWS "FROM statistics WHERE topic = '" SERVERS "0' AND field = 'a' AND seconds = "
 
 static uint64_t    last_seq;
+static int64_t     arrival_ms; /* of a backfill */
 static struct prng noise = {1};
 
 /* Gives some topics two random readings at each interval within the times. */
@@ -26,7 +28,7 @@ write_readings(struct site *f, const char *prefix, int topic_count, struct span 
                 {.field = STR("b"), .number = (double)(prng_next(&noise) % 100)}};
             last_seq++;
             struct sample s = {.ms         = ms,
-                               .message_ms = ms,
+                               .message_ms = time_max(ms, arrival_ms),
                                .id         = {1, last_seq},
                                .lamport    = last_seq,
                                .is_point   = influx_topic_has_prefix(str_of(topic)),
@@ -203,6 +205,18 @@ the_last_tenth_of_the_series_is_for_small_owners(void **state)
     site_close(&f);
 }
 
+/* Broken if the reserve for small owners came out of the fields that one database may have. */
+static void
+one_database_gets_all_fields(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    assert_true(owners_have_room(f.st, STR(SERVERS), OWNED_NOTES, NOTES_MAX));
+    assert_false(owners_have_room(f.st, STR(SERVERS), OWNED_NOTES, NOTES_MAX + 1));
+    site_close(&f);
+}
+
 /* ---- durations ---- */
 
 static void
@@ -337,6 +351,54 @@ shorter_durations_end_the_shortage(void **state)
     set_durations(&f, 3, 10);
     assert_int_equal(statistics_status(f.st).readings_days, 400);
     site_close(&f);
+
+    site_open(&f, 400);
+    set_durations(&f, 3, 10);
+    write_readings(&f, SERVERS, 1, span_around(START_MS, STEP_MS), STEP_MS);
+    site_wait(&f, 0);
+    assert_int_equal(statistics_status(f.st).readings_days, 3);
+    site_close(&f);
+}
+
+/* Broken if the forecast waited for a commit, or took a first reading for that of a whole day. */
+static void
+an_early_forecast_is_not_too_high(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    f.settings.bytes_max = 3 << 20; /* for 14 days */
+    site_wait(&f, 0);
+    for (int i = 0; i < 15; i++, site_commit(&f)) {
+        write_readings(&f, SERVERS, 6, span_around(f.now.wall.ms, STEP_MS), STEP_MS);
+        site_wait(&f, STEP_MS);
+        assert_in_range(statistics_status(f.st).readings_days, 7, 21);
+    }
+    site_close(&f);
+}
+
+/* Broken if a backfill passed for silent topics, or if only a restart showed that it did not fit.
+ */
+static void
+the_forecast_follows_a_backfill(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    f.settings.bytes_max = 300 << 10;
+    arrival_ms           = START_MS;
+    write_readings(&f, METER, 1, days_ago(1, 0), HOUR_MS);
+    for (int day = 100; day > 60; day -= 4) {
+        write_readings(&f, SERVERS, 5, days_ago(day, day - 4), HOUR_MS);
+        site_commit(&f);
+        site_wait(&f, 0);
+        assert_string_equal(statistics_status(f.st).readings_topics, "$influx/servers/#");
+        assert_in_range(statistics_status(f.st).readings_days, 0, 20);
+    }
+    arrival_ms = 0;
+    for (int restarts = 0; restarts < 2; restarts++, site_restart(&f))
+        assert_int_equal(statistics_status(f.st).room, ROOM_NONE);
+    site_close(&f);
 }
 
 int
@@ -351,6 +413,9 @@ main(void)
         cmocka_unit_test(the_forecast_counts_rows),
         cmocka_unit_test(the_forecast_holds_for_fast_and_slow_topics),
         cmocka_unit_test(shorter_durations_end_the_shortage),
+        cmocka_unit_test(one_database_gets_all_fields),
+        cmocka_unit_test(an_early_forecast_is_not_too_high),
+        cmocka_unit_test(the_forecast_follows_a_backfill),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,6 +157,11 @@ advise_on_rule(const struct config *c, uint32_t index)
     advise_on_duration(rule, "statistics", rule->statistics_s, c->statistics);
     advise_on_duration(rule, "readings", rule->readings_s,
                        c->statistics > 0 ? statistics_readings_ms(c->readings, c->retention) : 0);
+    if (rule->statistics_s > 0 && rule->readings_s > rule->statistics_s)
+        tracef(TRACE_WARN,
+               "[topic \"%.*s\"] cannot work: readings are removed with their statistics, whose "
+               "time is shorter. Raise statistics, or lower readings",
+               STR_ARG(rule->filter));
     if (c->statistics > 0)
         advise_on_statistics(rule);
     if (!rule->store && (rule->keep > 0 || rule->retention_ms > 0))

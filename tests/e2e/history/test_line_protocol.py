@@ -110,7 +110,7 @@ def test_each_limit_counts_the_readings_that_it_refuses(cluster):
     tags = ",".join(f"t{i}=a" for i in range(29))
     for line, total in ("m f0=1,z=1", 2), (f"n,t={'x' * 500} a=1,b=1", 4), (f"n,{tags} v=1", 5):
         write(broker, line, status=400)
-        assert count_refused(broker) == total
+        assert count_refused(broker) == total and "kept out readings" in charts.status(broker)["warning"]
     assert "refused some of a client's points: '$influx/home/autogen/m' would have" in broker.stderr()
     charts.publish(broker, [("wordy", {f"k{i}": "heat" for i in range(103)})])
     assert count_refused(broker) == 8 and "the topic 'wordy' are left out" in broker.stderr()

@@ -188,6 +188,7 @@ def test_a_new_key_in_each_body_crowds_out_nothing(broker: Broker) -> None:
     publish(broker, [("chatty", {"kept": 1, f"k{i}": i}) for i in range(1500)] + [("house", {"t": 20})])
     assert len(listed(broker, "chatty")) == 256 and listed(broker, "house") == [("house", "t")]
     assert "the topic 'chatty' has 256 fields" in broker.stderr() and status(broker)["refused"] == 1245
+    assert "kept out readings" in status(broker)["warning"]
     assert sum(points(broker, "chatty", "field=kept", "count")) == 1500
     assert points(broker, "chatty", "field=k1499", "last") == [1499], "the log answers for it"
 

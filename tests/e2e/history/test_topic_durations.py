@@ -25,9 +25,13 @@ def test_a_database_lives_as_long_as_its_section_says(cluster: Cluster) -> None:
         write(broker, old, f"db={database}&precision=s")
     assert "such as 7d" in reload("readings = yes\n")
     assert "can only shorten" in reload("statistics = 20y\n")
+    assert "Raise statistics" in reload("readings = 7d\nstatistics = 1d\n")
     warnings = reload("retention = 1d\nreadings = 7d\nstatistics = 90d\n")
     assert "--shrink-statistics" in warnings and "cannot work" not in warnings
-    assert "[topic]" in status(broker)["warning"] and len(listed(broker, "$influx/#")) == 2
+    assert (
+        'servers/#"] statistics = 90d readings = 7d' in status(broker)["warning"]
+        and len(listed(broker, "$influx/#")) == 2
+    )
 
     reload("statistics = 90d\n", "--shrink-statistics")
     wait_for(lambda: listed(broker, "$influx/#") == [("$influx/home/autogen/m", "v")], 30, "the old series to go")
