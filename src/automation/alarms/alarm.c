@@ -15,7 +15,7 @@
  * Two readings that both bring their own time are compared by that time instead (rows.h).
  *
  * While a topic is missing (freshness.h), its state is "on" with the reason "no-data", whatever the
- * wish is.  The wish lives on beneath that state, and decides again with the next fresh value.
+ * wish is.  A sensor whose clock is stuck can still change the wish, so that state also tells it.
  *
  * A mute holds back the state "on".  A full disk holds back the state "off": "on" bypasses the disk
  * and waits in memory (core/unstored.h), where "off" would replace it before a hook has seen it. */
@@ -150,9 +150,8 @@ static bool
 is_state_wrong(const struct automaton *a, const struct alarm_row *r)
 {
     bool is_missing = find_missing(a, r), says_missing = published_reasons(r) & REASON_NO_DATA;
-    if (is_missing || says_missing)
-        return is_missing != says_missing;
-    return r->wish != WISH_NONE && (r->wish == WISH_ON) != counts_as_on(r);
+    return is_missing != says_missing ||
+           (r->wish != WISH_NONE && (r->wish == WISH_ON) != counts_as_on(r));
 }
 
 /* Returns the result of `message`, which the caller frees, or NULL. */
@@ -178,6 +177,20 @@ is_named(const struct alarm *alarm, struct str topic)
 }
 
 static void
+write_lack(const struct automaton *a, const struct freshness *f, struct str name, struct buf *out)
+{
+    struct str other = freshness_dead_other(a, f);
+    if (other.n > 0)
+        buf_sayf(out, "%.*s cannot be checked, because %.*s has no value.", STR_ARG(name),
+                 STR_ARG(other));
+    else
+        buf_sayf(out, "%.*s has had no fresh value for %s.", STR_ARG(name),
+                 config_section_setting(a->section, "no-data")->value);
+    if (other.n == 0 && a->devices && f->last.fresh_lamport == 0 && f->last.failed_lamport == 0)
+        buf_sayf(out, " Check the topic and the field, or make the sensor report once.");
+}
+
+static void
 write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct buf *out)
 {
     const struct automaton *a     = &alarm->base;
@@ -185,12 +198,15 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     const struct entry      last  = {.topic = topic, .wall = r->cause_time};
     char                   *own =
         is_on && a->silent_ms > 0 && !is_own_subject(a, topic) ? make_sentence(alarm, &last) : NULL;
-    struct str name = is_named(alarm, topic) ? alarm->title : topic;
-    if (find_missing(a, r))
-        buf_sayf(out, "%.*s has had no fresh value for %s.", STR_ARG(name),
-                 config_section_setting(a->section, "no-data")->value);
-    else if (!is_on && published_reasons(r) == REASON_NO_DATA && freshness_find(a, topic))
-        buf_sayf(out, "%.*s is reporting again.", STR_ARG(name));
+    struct str              name    = is_named(alarm, topic) ? alarm->title : topic;
+    const struct freshness *missing = find_missing(a, r);
+    if (missing && r->wish != WISH_ON)
+        write_lack(a, missing, name, out);
+    else if (!is_on && published_reasons(r) & REASON_NO_DATA && !freshness_find(a, topic))
+        buf_sayf(out, "The alarm %s no longer waits for values from %.*s.", a->name, STR_ARG(name));
+    else if (!is_on && published_reasons(r) == REASON_NO_DATA)
+        buf_sayf(out, "%.*s is reporting again%s.", STR_ARG(name),
+                 r->wish == WISH_WAIT ? ", but the alarm will fire if this value lasts" : "");
     else if (is_on && (own || details_of(r).sentence))
         buf_sayf(out, "%s", own ? own : details_of(r).sentence);
     else if (!bridge_rules_match(&a->rules, topic) && !is_own_subject(a, topic))
@@ -203,13 +219,16 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     else if (!is_on)
         buf_sayf(out, "The alarm %s has ended for %.*s.", a->name, STR_ARG(topic));
     else if (alarm->field.n > 0)
-        buf_sayf(out, "%.*s has not reported %.*s for %s.", STR_ARG(topic), STR_ARG(alarm->field),
+        buf_sayf(out, "%.*s has not reported %.*s for %s.", STR_ARG(name), STR_ARG(alarm->field),
                  alarm->condition);
     else if (a->silent_ms > 0)
-        buf_sayf(out, "%.*s has been silent for %s.", STR_ARG(topic), alarm->condition);
+        buf_sayf(out, "%.*s has been silent for %s.", STR_ARG(name), alarm->condition);
     else
-        buf_sayf(out, "The alarm %s is on for %.*s: %s.", a->name, STR_ARG(topic),
-                 alarm->condition);
+        buf_sayf(out, "The alarm %s is on for %.*s: %s.", a->name, STR_ARG(name), alarm->condition);
+    if (missing && r->wish == WISH_ON) {
+        render(out, STR(" "));
+        write_lack(a, missing, name, out);
+    }
     mem_free(own);
 }
 
@@ -256,8 +275,8 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
     for (uint32_t i = 0; is_on && details_of(r).sentence && i < alarm->quoted_count; i++)
         buf_sayf(&a->headers, ALARM_QUOTES_HEADER "%.*s\n",
                  STR_ARG(buf_str(&a->others.at[i].topic)));
-    bool is_about_outage =
-        a->silent_ms > 0 || find_missing(a, r) || (!is_on && published_reasons(r) & REASON_NO_DATA);
+    bool is_about_outage = a->silent_ms > 0 || (find_missing(a, r) && r->wish != WISH_ON) ||
+                           (!is_on && published_reasons(r) & REASON_NO_DATA);
     if (is_named(alarm, topic) && is_about_outage)
         render(&a->headers, STR(ALARM_OUTAGE_HEADER));
     if (a->is_disk_full)
@@ -372,6 +391,8 @@ judge_reading(struct alarm *alarm, const struct alarm_row *r, const struct entry
         note_value(&alarm->base, e);
     if (when.number != 0)
         return alarm->for_ms == 0 || r->wish == WISH_ON || counts_as_on(r) ? WISH_ON : WISH_WAIT;
+    if (alarm->base.no_data_ms > 0 && when.has_placeholder && !when.has_field)
+        return WISH_NONE;
     if (!when.is_null && (!alarm->until || r->wish == WISH_WAIT))
         return WISH_OFF;
     return alarm->until && expression_allows(alarm->until, e, &alarm->base.failures) ? WISH_OFF

@@ -71,7 +71,8 @@ extern const struct section_option alarm_option_table[], republish_option_table[
 
 /* What the status says about the values of an alarm's topics (freshness.h). */
 struct value_census {
-    struct wall oldest;        /* the last value of the topic that has waited longest, or 0 */
+    struct str  topic;         /* the one that has waited longest, among the lacking ones if any */
+    struct wall oldest;        /* the time of its last value, or 0 */
     uint64_t    lacking_count; /* topics that are missing, or whose sensor has failed */
     uint64_t    due_ms;        /* of the next count */
 };

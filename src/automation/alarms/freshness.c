@@ -114,6 +114,7 @@ freshness_take(struct automaton *a, const struct entry *e, bool is_watched)
         f->newest_lamport = e->lamport;
         f->newest_mark    = e->mark;
         f->newest_time    = e->wall;
+        f->lacks_other    = v->is_null && !v->lacks_field && !v->has_placeholder;
     }
     if (is_clearing && e->lamport >= f->last.fresh_lamport) {
         f->phase = FRESHNESS_UNWATCHED;
@@ -127,9 +128,15 @@ freshness_take(struct automaton *a, const struct entry *e, bool is_watched)
             refresh_row(a, f, e->lamport, e->wall);
         if (e->lamport > f->last.failed_lamport)
             f->last.failed_lamport = e->lamport;
-    } else if (is_alive && !has_failed(f)) {
-        refresh_row(a, f, e->lamport, e->wall);
+    } else if (is_alive && e->lamport > f->alive_lamport) {
+        f->alive_lamport = e->lamport;
+        f->alive_time    = e->wall;
     }
+    /* A topic that is named in full needs a first value.  A wildcard may match other devices. */
+    if (f->alive_lamport != 0 && !has_failed(f) &&
+        (f->last.fresh_lamport != 0 ||
+         (is_watched && !filter_is_literal(bridge_rules_match(&a->rules, e->topic)->from))))
+        refresh_row(a, f, f->alive_lamport, f->alive_time);
     /* A start sees only the newest message, which may now hide the last fresh value. */
     if (a->no_data_ms > 0 && e->lamport > f->last.fresh_lamport &&
         !notes_find(&a->notes, f->last.key))
@@ -186,13 +193,24 @@ freshness_find(const struct automaton *a, struct str topic)
     return f && f->phase != FRESHNESS_UNWATCHED ? f : NULL;
 }
 
-/* Without `no-data`, only the status needs a note, and only of a sensor that has failed. */
+struct str
+freshness_dead_other(const struct automaton *a, const struct freshness *f)
+{
+    /* The fields of `message` come first, and do not matter to the condition. */
+    for (uint32_t i = a->others.count; f->lacks_other && i-- > 0;)
+        if (!a->others.at[i].has_value || fields_is_placeholder(buf_str(&a->others.at[i].text)))
+            return buf_str(&a->others.at[i].topic);
+    return STR("");
+}
+
+/* Without `no-data`, a topic needs a note only while its newest message has no fresh value.  The
+ * status uses the note, and so does the option if it is added later. */
 void
 freshness_update_notes(struct automaton *a)
 {
     size_t at = 0;
     for (const struct freshness *f; (f = map_next(&a->freshness.by_topic, &at));)
-        if (a->no_data_ms == 0 && !has_failed(f))
+        if (a->no_data_ms == 0 && f->newest_lamport <= f->last.fresh_lamport && !has_failed(f))
             notes_drop(&a->notes, f->last.key);
         else if (a->notes.by_key.count < NOTES_MAX / 2 || notes_find(&a->notes, f->last.key))
             save_note(a, f);
@@ -232,8 +250,15 @@ freshness_count(struct automaton *a)
     for (const struct freshness *f; (f = map_next(&a->freshness.by_topic, &at));) {
         if (f->phase == FRESHNESS_UNWATCHED)
             continue;
-        c->lacking_count += f->phase == FRESHNESS_MISSING || has_failed(f);
-        if (c->oldest.ms == 0 || f->last.ms < c->oldest.ms)
-            c->oldest.ms = f->last.ms;
+        bool is_lacking = f->phase == FRESHNESS_MISSING || has_failed(f) ||
+                          (a->devices && f->last.value_lamport == 0);
+        if (is_lacking && c->lacking_count++ == 0)
+            c->oldest.ms = 0;
+        if ((!is_lacking && c->lacking_count > 0) ||
+            (c->oldest.ms != 0 && f->last.ms >= c->oldest.ms))
+            continue;
+        struct str other = freshness_dead_other(a, f);
+        c->oldest.ms     = f->last.ms;
+        c->topic         = other.n > 0 ? other : rows_topic(&a->freshness, &f->row);
     }
 }

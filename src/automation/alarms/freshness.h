@@ -36,6 +36,10 @@ struct freshness {
     uint64_t    newest_lamport;
     struct mark newest_mark;
     struct wall newest_time;
+    bool        lacks_other; /* the message had all fields, and yet the condition had no result */
+    /* The device's newest sign of life, which a start may see before the value. */
+    uint64_t    alive_lamport;
+    struct wall alive_time;
 };
 
 /* Takes a message of a watched topic, for which a->verdict is set, or of a line `device`.  Returns
@@ -49,6 +53,8 @@ void freshness_begin(struct automaton *a, const struct uptime *uptime);
 /* Returns NULL unless the alarm has `no-data` and watches the topic. */
 struct freshness *freshness_find(const struct automaton *a, struct str topic);
 void              freshness_update_notes(struct automaton *a);
+/* Returns the other topic (join.h) that leaves the row without values, or an empty text. */
+struct str freshness_dead_other(const struct automaton *a, const struct freshness *f);
 /* Drops the rows of deleted topics, or all if `deletions` is NULL. */
 void freshness_forget(struct automaton *a, const struct deletions *deletions);
 /* Updates a->census, but at most once a second for each 10,000 topics. */

@@ -228,7 +228,7 @@ config_number_set(const struct config_row *r, const char *text, uint64_t *n,
         [COUNT] = "it must be a number",
         [SIZE]  = "a size must be a number of bytes, or end in K, M or G",
         [QUOTA] = "a size must be a number of bytes, or end in K, M or G, or be a share like 25%",
-        [TIME]  = "a time must be 0, or a number with ms, s, m, h, d or y, or with mo for months",
+        [TIME]  = "a time must be a number with ms, s, m, h, d or y, or with mo for months",
     };
     uint64_t least, most;
     bool     has_least = parse_number(r->kind, r->least, &least);
@@ -240,7 +240,8 @@ config_number_set(const struct config_row *r, const char *text, uint64_t *n,
         return NULL;
     }
     if (!parse_number(r->kind, text, n))
-        snprintf(why->text, sizeof why->text, "%s%s", form[r->kind], has_auto ? ", or auto" : "");
+        snprintf(why->text, sizeof why->text, "%s%s%s", form[r->kind],
+                 r->kind == TIME && least == 0 ? ", or 0" : "", has_auto ? ", or auto" : "");
     else if (*n < least || *n > most)
         snprintf(why->text, sizeof why->text, "it must be from %s to %s", r->least, r->most);
     else

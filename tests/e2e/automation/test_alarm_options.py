@@ -32,6 +32,7 @@ def sentences(broker):
         (ALARM + "when = " + " + ".join(f"value_of('t{i}')" for i in range(9)), False, "at most 8"),
         (ALARM + "when = 1\nfield = t", False, "belongs to `silent`"),
         (ALARM + "silent = 1h\nno-data = 1h", False, "belongs to `when`"),
+        (ALARM + "when = 1\nno-data = 5", False, "must be a number with .* months(?!, or 0)"),
         (ALARM + "when = 1\ndevice = d/#", False, "belongs to `no-data`"),
         (ALARM + "topic = u\nwhen = 1\nno-data = 1h\ndevice = d/#", False, "several topics"),
         (ALARM + 'when = 1\nno-data = 1h\n[topic "#"]\nstore = no', True, "never stored"),
@@ -57,7 +58,7 @@ def test_a_dead_probe_shows_in_the_state_the_status_and_a_trial(cluster):
     broker = start(cluster, ALARM + "when = value() > 0", "no-data = 100ms", "device = plug/#")
     broker.publish("t", "nan")
     wait_for(lambda: sentences(broker) == ["t has had no fresh value for 100ms."])
-    assert "a topic has had no value since 20" in broker.cli("status").stdout
+    assert ": t has had no value since 20" in broker.cli("status").stdout
     config = f"{broker.folder}/{broker.port}.conf"
     wait_for(lambda: '"reason":"no-data"' in broker.cli("try", "--config", config, "a").stdout)
 

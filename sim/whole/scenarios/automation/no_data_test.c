@@ -62,6 +62,19 @@ reported(uint32_t broker, const char *key)
     return member_of(http_begin(broker, "GET /cluster", ""), text_of("connectors.0.%s", key));
 }
 
+static bool
+says(const char *words)
+{
+    return strstr(retained(A, "$alarms/a/room/1"), words);
+}
+
+static void
+change_alarm(const char *options)
+{
+    machine_set_sections(A, text_of("[alarm a]\n%s\n", options));
+    machine_reload(A);
+}
+
 SCENARIO(no_word_for_a_missing_value_is_fresh)
 {
     static const char *const bodies[] = {
@@ -130,6 +143,10 @@ SCENARIO(another_topic_of_the_condition_does_not_stand_in_for_the_sensor)
         report("limit", i % 2 ? "31" : "32", 2);
     report("room/1", HOT, 2);
     expect_text(states(), "no-data on");
+    report("limit", "unavailable", 2);
+    report("room/1", COLD, 22);
+    expect_that(says("room/1 cannot be checked, because limit has no value."));
+    expect_text(reported(A, "quietest_topic"), "limit");
 }
 
 SCENARIO(a_living_device_keeps_the_last_value_fresh)
@@ -159,9 +176,9 @@ SCENARIO(a_named_topic_is_missed_without_any_message_until_the_option_goes)
     pass_seconds(10);
     restart();
     expect_text(states(), "no-data");
-    machine_set_sections(A, "[alarm a]\n" WARM);
-    machine_reload(A);
+    change_alarm(WARM);
     expect_within(PATIENCE_MS, is_text(states(), "no-data off"));
+    expect_that(says("no longer waits for values from room/1."));
 }
 
 SCENARIO(only_missing_values_and_their_end_are_marked_as_an_outage)
@@ -223,6 +240,63 @@ SCENARIO(without_the_option_only_the_status_tells)
     expect_text(reported(A, "no_value_since"), since);
     expect_text(reported(A, "topics_without_value"), "1");
     expect_text(states(), "");
+}
+
+SCENARIO(a_living_device_does_not_stand_in_for_the_first_value)
+{
+    start_with_alarm(1, "topic = room/1\nwhen = value('t') > 30\nno-data = 20s\ndevice = room/#");
+    report("room/uptime", "7", 10);
+    expect_text(reported(A, "topics_without_value"), "1");
+    report("room/1", BATTERY, 12);
+    expect_that(says("make the sensor report once."));
+    report("room/1", COLD, 2);
+    report("room/1", BATTERY, 24);
+    expect_text(states(), "no-data off");
+}
+
+SCENARIO(the_status_names_a_living_device_of_a_wildcard_that_has_had_no_value)
+{
+    start_with_alarm(1, WATCHFUL "device = room/+");
+    report("room/1", BATTERY, 24);
+    report("room/2", COLD, 2);
+    report("room/1", BATTERY, 2);
+    expect_text(reported(A, "quietest_topic"), "room/1");
+    expect_text(states(), "");
+}
+
+SCENARIO(neither_a_dead_sensor_nor_a_pending_breach_is_called_normal)
+{
+    start_with_alarm(
+        1, "topic = room/1\nwhen = text() = 'leak'\nno-data = 20s\nfor = 5s\ntitle = Sink");
+    pass_seconds(20);
+    report("room/1", "leak", 2);
+    expect_that(says("Sink is reporting again, but"));
+    report("room/1", "leak", 6);
+    expect_that(says("is on for Sink"));
+    report("room/1", "unavailable", 22);
+    expect_text(states(), "no-data off on no-data");
+}
+
+SCENARIO(the_option_finds_a_probe_that_died_before_it_was_added)
+{
+    start_with_alarm(1, WARM);
+    report("room/1", COLD, 2);
+    report("room/1", BATTERY, 2);
+    restart();
+    change_alarm(WATCHFUL);
+    report("room/1", BATTERY, 24);
+    expect_text(states(), "no-data");
+}
+
+SCENARIO(a_stuck_clock_hides_no_breach)
+{
+    start_with_alarm(1, WATCHFUL "for = 3s\nmessage = Too warm.");
+    for (int i = 0; i < 4; i++) {
+        report("room/1\nHearsay-Meta-measured: 2001-01-01T00:00:00Z", i % 2 ? HOT : COLD, 22);
+        expect_that(says("Too warm. room/1 has had no fresh value") == i % 2);
+    }
+    restart();
+    expect_text(states(), "no-data no-data no-data no-data");
 }
 
 /* The alarms take turns to scan, and the reload removes some that wait for theirs. */
