@@ -9,6 +9,9 @@
 #include "base/trace.h"
 #include "base/varint_buf.h"
 #include "core/members/roster.h"
+#include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
+#include "core/types/types_statistics.h"
 #include "core/types/vector.h"
 #include "front/releases.h"
 #include "history/server/offers.h"
@@ -16,7 +19,7 @@
 #include "server/core_access.h"
 #include "server/services.h"
 
-enum { ASK_MS = 10000 };
+enum { ASK_MS = 10000, QUESTION_BYTES_MAX = 4096 };
 
 /* Older releases ignore these types.  docs/internals/PEER.md has the bytes. */
 #define QUESTION STATISTICS_FRAME "\x07"
@@ -58,7 +61,8 @@ settling_find_obstacle(const struct server *s)
     for (int slot = 0; slot < MEMBERS_MAX; slot++) {
         const struct member_report *r = find_report(s, slot);
         if (r && r->lacks_readings)
-            return "a member lacks the option readings: set it at all brokers";
+            return "a member lacks the option readings, or has a [topic] section that gives these "
+                   "points no statistics: use the same options at all brokers";
     }
     return server_find_older_member(s, RELEASE_0_5_0);
 }
@@ -77,16 +81,41 @@ server_keep_packing_rules(struct server *s)
     return obstacle ? NULL : server_keep_reading_rules(s);
 }
 
+const char *
+settling_find_loss(const struct server *s)
+{
+    if (mono_reached(server_now(s), s->statistician->settling.loss_until))
+        return NULL;
+    return "points may be lost: the statistics have missed messages, and with messages = no each "
+           "can be a whole write. If you have replaced " STATISTICS_FILE
+           ", put the newer file back";
+}
+
+static bool
+would_lose_points(const struct config_topics *t, struct str filters)
+{
+    for (struct str filter; varint_take_text(&filters, &filter) && !filter_problem(filter);) {
+        uint32_t i = t->count;
+        while (i > 0 && !filter_covers(t->rule[i - 1].filter, filter))
+            i--;
+        if (i > 0 && !topic_rule_has_statistics(&t->rule[i - 1]))
+            return true;
+    }
+    return false;
+}
+
 /* No frame can be sent from an effect, so the next tick answers. */
 bool
 settling_take_frame(struct server *s, const struct addr *from, struct str text)
 {
-    bool is_question = str_eq(text, STR(QUESTION)), has_cursor = str_starts(text, STR(CURSOR));
+    bool is_question = str_starts(text, STR(QUESTION)), has_cursor = str_starts(text, STR(CURSOR));
     if (!is_question && !has_cursor && !str_eq(text, STR(NO_READINGS)))
         return false;
     struct member_report *r = find_report(s, roster_find(broker_roster(server_broker(s)), from));
     if (r && is_question) {
         r->has_asked = true;
+        r->would_lose_points =
+            would_lose_points(&s->config->topics, str_cut(text, strlen(QUESTION), text.n));
     } else if (r) {
         r->lacks_readings = !has_cursor;
         vector_reset(&r->committed);
@@ -99,12 +128,24 @@ settling_take_frame(struct server *s, const struct addr *from, struct str text)
 }
 
 static void
-send_cursor(struct server *s, const struct addr *to)
+send_question(struct server *s, const struct addr *to)
+{
+    struct buf text = {0};
+    buf_append(&text, STR(QUESTION));
+    for (uint32_t i = 0; i < s->config->topics.count && text.n < QUESTION_BYTES_MAX; i++)
+        if (s->config->topics.rule[i].omits_lines)
+            varint_append_text(&text, s->config->topics.rule[i].filter);
+    server_services(s)->send_frame(s, to, buf_str(&text));
+    buf_fini(&text);
+}
+
+static void
+send_cursor(struct server *s, const struct addr *to, bool keeps_points)
 {
     const struct vector *cursor = statistician_finished(s);
     struct buf           text   = {0};
-    buf_append(&text, server_keeps_texts(s) ? STR(CURSOR) : STR(NO_READINGS));
-    for (uint32_t i = 0; server_keeps_texts(s) && i < cursor->count; i++) {
+    buf_append(&text, keeps_points ? STR(CURSOR) : STR(NO_READINGS));
+    for (uint32_t i = 0; keeps_points && i < cursor->count; i++) {
         varint_append(&text, cursor->at[i].stream);
         varint_append(&text, cursor->at[i].seq);
     }
@@ -124,6 +165,10 @@ settling_tick(struct server *s)
         x->ask_at   = mono_after(server_now(s), ASK_MS);
         x->link_ups = server_link_ups(s);
     }
+    uint64_t missed = is_needed ? server_statistics_report(s).status.missed : 0;
+    if (missed > x->missed)
+        x->loss_until = mono_after(server_now(s), HOUR_MS);
+    x->missed = missed;
     if (is_needed)
         CHECK(vector_copy(&settled, statistician_finished(s)) == ERR_OK);
     for (int slot = 0; slot < MEMBERS_MAX; slot++) {
@@ -131,9 +176,9 @@ settling_tick(struct server *s)
         if (!r)
             continue;
         if (asks)
-            server_services(s)->send_frame(s, &r->addr, STR(QUESTION));
+            send_question(s, &r->addr);
         if (r->has_asked)
-            send_cursor(s, &r->addr);
+            send_cursor(s, &r->addr, server_keeps_texts(s) && !r->would_lose_points);
         r->has_asked = false;
         vector_lower(&settled, &r->committed);
     }

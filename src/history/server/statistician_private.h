@@ -55,10 +55,13 @@ struct settling {
         struct addr   addr;
         struct vector committed;
         bool          lacks_readings, has_asked;
-    } report[MEMBERS_MAX]; /* by slot in the roster */
-    struct vector settled; /* as last passed to the store */
+        bool          would_lose_points; /* this broker, of the filters in the member's question */
+    } report[MEMBERS_MAX];               /* by slot in the roster */
+    struct vector settled;               /* as last passed to the store */
     struct mono   ask_at, warning_at;
     uint64_t      link_ups; /* at the last question */
+    uint64_t      missed;   /* messages, at the last tick */
+    struct mono   loss_until;
 };
 
 enum history_phase { HISTORY_AWAITS_LOG, HISTORY_FETCHING, HISTORY_COMPLETE };
@@ -169,6 +172,8 @@ enum exchange_state fetching_state(const struct server *s);
 
 /* ---- settling.c ---- */
 
+/* Returns a warning for an hour after packed writes may have been missed, and otherwise NULL. */
+const char *settling_find_loss(const struct server *s);
 /* Returns why lines stay messages in spite of `messages = no`, borrowed for the turn, or NULL. */
 const char *settling_find_obstacle(const struct server *s);
 /* Returns false if the frame is of another kind. */

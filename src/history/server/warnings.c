@@ -196,6 +196,8 @@ warnings_write(const struct server *s, char *to, size_t bytes)
     const char *obstacle = settling_find_obstacle(s);
     if (obstacle)
         buf_sayf(&text, "%smessages = no has no effect, because %s", choose_joint(&text), obstacle);
+    if (settling_find_loss(s))
+        buf_sayf(&text, "%s%s", choose_joint(&text), settling_find_loss(s));
     snprintf(to, bytes, "%.*s", STR_ARG(text.n > 0 ? buf_str(&text) : STR("")));
     buf_fini(&text);
 }

@@ -363,6 +363,10 @@ count_written_point(void *write, struct str topic, struct sample *s)
     s->message_ms                 = find_point_message_ms(w->st, w->message, s->ms);
     if (t ? t->rule.is_counted : reading_rules_find(w->st->settings.rules, topic).is_counted)
         (void)count_sample(w->st, topic, s, w->source);
+    else if (w->source == SAMPLE_NEW)
+        refuse_readings(w->st, topic, s->count,
+                        "it has messages = no at a peer, and no statistics here. Use the same "
+                        "[topic] sections at all brokers");
 }
 
 static void

@@ -190,6 +190,8 @@ SCENARIO(a_damaged_write_costs_only_its_own_points)
     await_cluster();
     await_sum(A, "2");
     expect_within(PATIENCE_MS, read_metric(A, "statistics_missed_total") == 1);
+    world_run_for(3000);
+    expect_that(strstr(ask(A, "GET /cluster", "statistics.warning"), "points may be lost"));
 }
 
 SCENARIO(lines_stay_messages_while_a_member_lacks_readings)
@@ -204,6 +206,23 @@ SCENARIO(lines_stay_messages_while_a_member_lacks_readings)
     write_lines(A, "m v=1");
     expect_text(stored(A, "$influx/db/autogen/m"), "{\"v\":1.0}");
     expect_that(strstr(ask(A, "GET /cluster", "statistics.warning"), "lacks the option readings"));
+}
+
+SCENARIO(lines_stay_messages_while_a_members_section_would_lose_them)
+{
+    start_with(2, SETTING);
+    machine_set_sections(B, "[topic \"$influx/#\"]\nretention = 7d\n");
+    machine_reload(B);
+    world_run_for(15000);
+    write_lines(A, "m v=1");
+    await_sum(B, "1");
+    expect_that(strstr(ask(A, "GET /cluster", "statistics.warning"), "no statistics"));
+
+    machine_set_sections(B, "[topic \"$influx/db/+/n\"]\nretention = 7d\n");
+    machine_reload(B);
+    world_run_for(15000);
+    write_lines(A, "n v=1");
+    expect_within(PATIENCE_MS, read_metric(B, "statistics_refused_total") == 1);
 }
 
 SCENARIO(a_rule_erases_no_line_before_the_statistics_have_committed_it)
