@@ -91,12 +91,14 @@ def scale_to_day(http: Http, pid: int, before: list[float], after: list[float]) 
 
 
 def run_influxdb(folder: Path, requests: list[tuple[int, str]], request_count: int) -> list[float]:
-    with influx.influxd(str(folder)) as http:
+    """InfluxDB saves its cache after a pause of 20 s.  A shorter one may occur by chance, and would add to its costs."""
+    with influx.influxd(str(folder), cold_s=20) as http:
         pid = int(subprocess.check_output(["pgrep", "--parent", str(os.getpid()), "influxd"]))
         totals = []
         for part in requests[:1], requests[1:]:
             for _, lines in part:
                 write_hosts(http, lines, request_count)
+            pause(20)
             totals.append([*read_costs(pid, 7), sum(path.stat().st_size for path in folder.rglob("*.tsm")) / 1e9])
         return scale_to_day(http, pid, *totals)
 

@@ -70,14 +70,14 @@ def publish_late(http: Http, readings: Iterable[Reading]) -> None:
 
 
 @contextlib.contextmanager
-def influxd(folder: str, shard_duration: str = "1w") -> Iterator[Http]:
+def influxd(folder: str, shard_duration: str = "1w", cold_s: int = 5) -> Iterator[Http]:
     """Runs an InfluxDB with the database `telegraf`, on loopback only."""
     port, rpc_port = free_ports(2)
     os.makedirs(folder, exist_ok=True)
     with open(config := os.path.join(folder, "influxdb.conf"), "w") as f:
         f.write(f'reporting-enabled = false\nreporting-disabled = true\nbind-address = "127.0.0.1:{rpc_port}"\n[meta]\ndir = "{folder}/meta"\n'
                 f'[data]\ndir = "{folder}/data"\nwal-dir = "{folder}/wal"\nquery-log-enabled = false\n'
-                'cache-snapshot-write-cold-duration = "5s"\n[monitor]\nstore-enabled = false\n[coordinator]\nwrite-timeout = "2m"\n'
+                f'cache-snapshot-write-cold-duration = "{cold_s}s"\n[monitor]\nstore-enabled = false\n[coordinator]\nwrite-timeout = "2m"\n'
                 f'[http]\nbind-address = "127.0.0.1:{port}"\nlog-enabled = false\nmax-body-size = 0\n')
     with open(os.path.join(folder, "log"), "a") as log, subprocess.Popen([need(INFLUXD), "-config", config], stdout=log, stderr=log) as process:
         try:
