@@ -14,7 +14,7 @@ enum {
     /* A member that is away prevents that.  Beyond these limits, a new deletion is refused. */
     DELETIONS_MAX       = 4 * DELETIONS_KEPT,
     DELETIONS_BYTES_MAX = 4 * DELETIONS_KEPT_BYTES,
-    /* Removals of readings are never retired, so they must leave room for the others. */
+    /* Removals of readings last as long as their topics, so they must leave room for others. */
     READING_REMOVALS_MAX       = DELETIONS_KEPT / 2,
     READING_REMOVALS_BYTES_MAX = DELETIONS_KEPT_BYTES / 2,
 };

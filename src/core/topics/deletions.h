@@ -17,7 +17,7 @@
  *
  * A *removal*, the kind DELETE_READINGS, covers no message, but only the readings of one field of
  * one topic.  Its times are those of the readings.  A fifth line has the first time, and a sixth
- * the field.  The log still has these readings, so a removal is never retired.
+ * the field.  The log still has these readings, so a removal stays until its topic is deleted.
  *
  * An *undo*, the kind DELETE_UNDO, is a deletion by id of the pages of an import.  Its fifth line
  * says in which rows their points lie (history/store/footprint.h).
