@@ -341,14 +341,12 @@ put_details(const struct view *one, bool is_elsewhere)
     }
     const struct json_value *since      = view_get(one, "no_value_since");
     const struct json_value *lacking    = view_get(one, "topics_without_value");
-    const struct json_value *topic      = view_get(one, "quietest_topic");
     bool                     is_lacking = lacking && !str_eq(lacking->raw, STR("0"));
-    if (topic && since && value_time &&
+    if (lacking && since && value_time &&
         (is_lacking ||
          (value_time->kind == JSON_KIND_STRING && !str_eq(since->raw, value_time->raw)))) {
         put_section(is_lacking ? "no value" : "quietest", one);
-        put(": %.*s", topic);
-        put(is_lacking ? " has had no value since %.*s" : " was last fresh at %.*s", since);
+        put(": a topic has had no value since %.*s", since);
         put("; topics without a value: %.*s\n", lacking);
     }
     if (error && error->kind == JSON_KIND_STRING) {

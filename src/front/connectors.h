@@ -42,7 +42,6 @@ struct connector_report {
 
     /* Only for alarms. */
     uint64_t    watched_topics, topics_without_value;
-    struct str  quietest_topic;
     struct wall no_value_since;  /* for the topic that has waited longest; 0: there is none */
     struct wall last_value_time; /* 0: the condition has not had a value */
 };

@@ -67,7 +67,6 @@ connector_render(struct buf *out, const struct connector_report *r, struct str r
     }
     if (r->no_value_since.ms != 0) {
         render_time_or_null(out, "no_value_since", r->no_value_since, true);
-        render_string(out, "quietest_topic", r->quietest_topic);
         render_count(out, "topics_without_value", r->topics_without_value);
     }
     if (runner.n > 0)

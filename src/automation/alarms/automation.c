@@ -331,7 +331,6 @@ fill_report(void *ctx, struct connector_report *report)
                                   .watched_topics  = a->watched_count,
                                   .last_value_time = a->last_value_time};
     freshness_count(x->automaton);
-    report->quietest_topic       = a->census.topic;
     report->no_value_since       = a->census.oldest;
     report->topics_without_value = a->census.lacking_count;
     if (x->task)

@@ -69,10 +69,10 @@ struct automaton_kind {
 extern const struct automaton_kind alarm_kind, republish_kind;
 extern const struct section_option alarm_option_table[], republish_option_table[];
 
-/* What the status says about the values of an alarm's topics (freshness.h). */
+/* What the status says about the values of an alarm's topics (freshness.h).  It names no topic,
+ * because a monitor may read the status without any right to the topics. */
 struct value_census {
-    struct str  topic;         /* the one that has waited longest, among the lacking ones if any */
-    struct wall oldest;        /* the time of its last value, or 0 */
+    struct wall oldest;        /* the oldest last value, among the lacking topics if any; or 0 */
     uint64_t    lacking_count; /* topics that are missing, or whose sensor has failed */
     uint64_t    due_ms;        /* of the next count */
 };

@@ -254,11 +254,8 @@ freshness_count(struct automaton *a)
                           (a->devices && f->last.value_lamport == 0);
         if (is_lacking && c->lacking_count++ == 0)
             c->oldest.ms = 0;
-        if ((!is_lacking && c->lacking_count > 0) ||
-            (c->oldest.ms != 0 && f->last.ms >= c->oldest.ms))
-            continue;
-        struct str other = freshness_dead_other(a, f);
-        c->oldest.ms     = f->last.ms;
-        c->topic         = other.n > 0 ? other : rows_topic(&a->freshness, &f->row);
+        if ((is_lacking || c->lacking_count == 0) &&
+            (c->oldest.ms == 0 || f->last.ms < c->oldest.ms))
+            c->oldest.ms = f->last.ms;
     }
 }

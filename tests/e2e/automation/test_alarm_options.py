@@ -58,7 +58,7 @@ def test_a_dead_probe_shows_in_the_state_the_status_and_a_trial(cluster):
     broker = start(cluster, ALARM + "when = value() > 0", "no-data = 100ms", "device = plug/#")
     broker.publish("t", "nan")
     wait_for(lambda: sentences(broker) == ["t has had no fresh value for 100ms."])
-    assert ": t has had no value since 20" in broker.cli("status").stdout
+    assert "a topic has had no value since 20" in broker.cli("status").stdout
     config = f"{broker.folder}/{broker.port}.conf"
     wait_for(lambda: '"reason":"no-data"' in broker.cli("try", "--config", config, "a").stdout)
 

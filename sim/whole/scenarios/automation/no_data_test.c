@@ -146,7 +146,7 @@ SCENARIO(another_topic_of_the_condition_does_not_stand_in_for_the_sensor)
     report("limit", "unavailable", 2);
     report("room/1", COLD, 22);
     expect_that(says("room/1 cannot be checked, because limit has no value."));
-    expect_text(reported(A, "quietest_topic"), "limit");
+    expect_text(reported(A, "topics_without_value"), "1");
 }
 
 SCENARIO(a_living_device_keeps_the_last_value_fresh)
@@ -260,7 +260,7 @@ SCENARIO(the_status_names_a_living_device_of_a_wildcard_that_has_had_no_value)
     report("room/1", BATTERY, 24);
     report("room/2", COLD, 2);
     report("room/1", BATTERY, 2);
-    expect_text(reported(A, "quietest_topic"), "room/1");
+    expect_text(reported(A, "topics_without_value"), "1");
     expect_text(states(), "");
 }
 
