@@ -5,12 +5,14 @@
 import {readAlarms, watches} from "./alarm_states.js";
 import {events, mayList, rights} from "./broker.js";
 import {conditionOf, findByClients, findByTopics} from "./devices.js";
-import {age, fill, findAs, hashOf, link, make, many, repeat, visible} from "./words.js";
+import {devices as allDevices} from "./directory.js";
+import {age, fill, findAs, hashOf, link, make, many, pause, repeat, visible} from "./words.js";
 
 /**
  * @typedef {import("./alarm_states.js").AlarmState} AlarmState
  * @typedef {{topic: string, field: string}} Source
- * @typedef {{name: string, detail: string, href: string, time?: string, isUrgent?: boolean}} Finding
+ * @typedef {{name: string, detail: string, href: string, time?: string, urgency?: number}} Finding
+ *   `urgency` is 2 for smoke, gas or a leak, and 1 for another problem that is not a battery
  * @typedef {object} Check
  * @property {Finding[]} findings the last that could be read
  * @property {string[]} gaps sentences that say what the check has left out
@@ -30,7 +32,7 @@ export const deviceCheck = {findings: [], gaps: []};
 export const clientCheck = {findings: [], gaps: []};
 
 /** @type {(a: Finding, b: Finding) => number} puts smoke and leaks first */
-export const byUrgency = (a, b) => Number(b.isUrgent ?? false) - Number(a.isUrgent ?? false);
+export const byUrgency = (a, b) => (b.urgency ?? 0) - (a.urgency ?? 0);
 
 const troubledDevices = () => [...deviceCheck.findings, ...clientCheck.findings];
 export const allGaps = () => [...deviceCheck.gaps, ...clientCheck.gaps];
@@ -61,10 +63,10 @@ const alarmRow = ({alarm, message, since}) =>
   );
 
 /** @param {Finding} finding */
-const deviceRow = ({name, detail, href, isUrgent}) =>
+const deviceRow = ({name, detail, href, urgency}) =>
   make(
     "li",
-    isUrgent ? "alarm-on" : "",
+    urgency ? "alarm-on" : "",
     link(href, visible(name.slice(0, TEXT_MAX))),
     make("span", "", visible(detail)),
   );
@@ -88,14 +90,14 @@ export function showTroubles(list, sources) {
 /**
  * Fills a list with the troubles of the whole house.
  * @param {HTMLElement} list
- * @param {number} devicesMax further devices are only counted
+ * @param {number} devicesMax further devices are only counted, unless they are urgent
  */
 export function showAllTroubles(list, devicesMax) {
   const findings = troubledDevices().sort(byUrgency);
-  const rest = findings.length - devicesMax;
+  const rest = findings.splice(Math.max(devicesMax, findings.filter(one => one.urgency).length)).length;
   fill(list, [
     ...alarmCheck.on.map(alarmRow),
-    ...findings.slice(0, devicesMax).map(deviceRow),
+    ...findings.map(deviceRow),
     ...(rest > 0 ? [make("li", "", link("#overview", `${many(rest, "more device")} in trouble`))] : []),
     ...failureRows(),
     ...(allGaps().length > 0 ? [make("li", "", link("#overview", "Not all devices were checked"))] : []),
@@ -136,6 +138,9 @@ function keepChecking(check, read, isAllowed) {
 
 export function watch() {
   keepChecking(alarmCheck, findAlarms, mayList);
-  keepChecking(deviceCheck, findByTopics, mayList);
-  keepChecking(clientCheck, findByClients, () => rights.monitor);
+  // In a large house, these checks would delay the first paint.
+  pause(Math.min(2 * allDevices.length, 1000)).then(() => {
+    keepChecking(deviceCheck, findByTopics, mayList);
+    keepChecking(clientCheck, findByClients, () => rights.monitor);
+  });
 }

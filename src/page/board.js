@@ -76,7 +76,7 @@ export class Board {
   }
 
   toolsOf(tile) {
-    const title = tile.element.querySelector("h2").textContent;
+    const title = tile.name();
     const attempt = task => task().catch(problem => { this.note.textContent = `The board was not saved. ${problem.message}`; });
     const tool = (text, label, task) => button(text, () => attempt(task), `${label}: ${title}`);
     const remove = async () => {

@@ -126,7 +126,7 @@ export class Chart {
   }
 
   paint() {
-    this.notes.textContent = visible([...new Set(this.series.map(series => series.note))].filter(Boolean).join("\n"));
+    this.notes.textContent = visible([...new Set(this.series.map(series => series.isForbidden && this.element.closest(".tile") ? "No message that you may read." : series.note))].filter(Boolean).join("\n"));
     if (this.series.every(series => series.stepMs === undefined)) return;
     const {since: asked, until} = resolve(this.range), tracks = this.series.flatMap(series => series.tracks(asked));
     const since = tracks.length > 0 ? Math.min(...tracks.map(track => track.period ? Math.max(track.from, asked) : asked)) : asked;

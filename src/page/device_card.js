@@ -2,12 +2,12 @@
 
 import {watches} from "./alarm_states.js";
 import {hashOfChart} from "./chart.js";
-import {asWords} from "./description.js";
 import {absenceAt} from "./devices.js";
 import {hashOfDevice} from "./directory.js";
 import {editNames} from "./name_form.js";
 import {isMeter, rankOf} from "./readings.js";
-import {connectionOf, describe, isExpired, mayAlert, offlineSince, statesAtZeroAndOne, withUnit} from "./values.js";
+import {connectionOf, describe, isExpired, isUnchecked, lacksReading, mayAlert, offlineSince} from "./values.js";
+import {shortNameOf, statesAtZeroAndOne, withUnit} from "./values.js";
 import {age, button, count, hashOf, link, make, setText, visible} from "./words.js";
 
 /**
@@ -20,13 +20,6 @@ import {age, button, count, hashOf, link, make, setText, visible} from "./words.
 const ROWS_OPEN = 10;
 const LOW_BATTERY = "Low battery";
 const EMPTY_ROW = make("a", "", make("span"), make("b")); // cloning is faster than building thousands of rows
-
-/**
- * Returns the name of a value below that of its device.
- * @param {Value} value
- */
-export const shortNameOf = ({name, device, quantity, states}) =>
-  name === device.name ? asWords(quantity || (states.size > 0 ? "state" : "value")) : name;
 
 /**
  * Returns the values that people look for first, with the battery last, and the other values.
@@ -69,7 +62,7 @@ export class Card {
   alerts = [];
   /** Is 3 for an alarm, a leak or the like, 2 for a low battery, 1 for an absence, and otherwise 0. */
   trouble = 0;
-  /** Is "offline", "silent", "partly offline", "partly silent" or "". */
+  /** Is "offline", "silent", "partly offline", "partly silent", "no reading", "not checked" or "". */
   absence = "";
   /** The time of the newest message, or "". */
   time = "";
@@ -170,7 +163,9 @@ export class Card {
     if (availability.length > 1 && values.some(value => offlineSince(value, this.snapshot))) return "partly offline";
     const found = this.topics.map(absenceAt).filter(Boolean);
     if (found.length > 0) return (found.length < this.topics.length ? "partly " : "") + found[0].split(" ")[0];
-    return values.some(this.#isExpired) ? "partly silent" : "";
+    if (values.some(this.#isExpired)) return "partly silent";
+    if (values.some(value => lacksReading(value, this.snapshot))) return "no reading";
+    return values.some(isUnchecked) ? "not checked" : "";
   }
 
   /** @param {Row} row */

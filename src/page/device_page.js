@@ -3,17 +3,17 @@
 import {offerAlarm} from "./alarm_form.js";
 import {ruleInWords, ruleOf} from "./alarm_rule.js";
 import {readAlarms, STATES} from "./alarm_states.js";
-import {askJson, events, mayList, rights} from "./broker.js";
+import {askJson, events, mayList, rights, seesAll} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {Chart, hashOfChart} from "./chart.js";
 import {asWords} from "./description.js";
-import {Card, shortNameOf, splitValues} from "./device_card.js";
+import {Card, splitValues} from "./device_card.js";
 import {deviceAt, devices, refresh} from "./directory.js";
 import {offerNaming} from "./name_form.js";
 import {offerReplacement} from "./replacement.js";
 import {loadSections, sections} from "./sections.js";
 import {Snapshot} from "./snapshot.js";
-import {clientIdOf, isSleeper, statesAtZeroAndOne} from "./values.js";
+import {clientIdOf, isSleeper, shortNameOf, statesAtZeroAndOne} from "./values.js";
 import {age, duration, fill, findAs, hashOf, link, make, many, repeat, setText, visible} from "./words.js";
 
 const LOOK_MS = 3000;
@@ -90,7 +90,9 @@ function paintConnection({device, connection, absence, time, topics}, clientRows
     ? rowOf(words, heard, absence ? "warn" : "on")
     : rowOf(
         heard,
-        `The device ${isSleeper(device) ? "sleeps between its readings" : "does not report whether it is online"}.`,
+        isSleeper(device)
+          ? "The device sleeps between its readings."
+          : `${seesAll() ? "The device does not report" : "No message that you may read says"} whether it is online.`,
       );
   const all = [...new Set([...(connection ? [connection.topic] : []), ...topics])];
   const links = all.slice(0, TOPICS_SHOWN).map(one => link(hashOf("topic", one), visible(one)));

@@ -1,6 +1,6 @@
 // Finds the devices that are in trouble. A device may show that in four ways, none of which needs any configuration:
 // its will says "offline", its regular messages stop, its MQTT connection is lost, or the broker refuses it.
-// A device may also report a low battery, a leak or smoke.
+// A device may also report a low battery, a leak, smoke, or a sensor without a reading.
 // The findings have the type Finding of attention.js.
 
 import {askJson, rights} from "./broker.js";
@@ -9,9 +9,10 @@ import {KIND} from "./clients.js";
 import {deviceAt, devices, hashOfDevice, meaningOf, shortfall} from "./directory.js";
 import {isAnnouncement} from "./discovery.js";
 import {readRange, readValues} from "./messages.js";
+import {recallPartial} from "./partial.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
 import {Snapshot} from "./snapshot.js";
-import {clientIdOf, connectionOf, describe, deviceOfflineSince, isExpired, isSleeper, mayAlert, offlineSince, withUnit} from "./values.js";
+import {clientIdOf, connectionOf, describe, deviceOfflineSince, isExpired, isMeasured, isSleeper, isUnchecked, lacksReading, mayAlert, offlineSince, shortNameOf, withUnit} from "./values.js";
 import {age, count, duration, hashOf, many, now} from "./words.js";
 
 const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 5000;
@@ -117,17 +118,17 @@ const isWatched = value => mayAlert(value) || value.expireMs < Infinity;
 const keyOf = (device, topic) => device ? `device ${device.id}` : `topic ${topic}`;
 const offlineInWords = (time, topic) => `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`;
 
-/** Returns what a device says about itself, as {alert, isUrgent, absence, time}. One value may be unavailable while the others work. */
+/** Returns what a device says about itself, as {alert, urgency, absence, time}. One value may be unavailable while the others work. */
 function examine(device) {
   const readings = device.values.filter(isWatched).map(value => ({value, text: "", ...snapshot.readingOf(value)}));
   const alerts = readings.filter(({value}) => mayAlert(value)).map(one => ({...one, shown: describe(one.value, one.text, one.time)})).filter(one => one.shown.isTrouble);
-  const alert = [...new Set(alerts.map(({value, shown}) => `${value.name}: ${withUnit(shown)}`))].join(" · ");
-  const isUrgent = alerts.some(({value}) => value.quantity !== "battery");
+  const alert = [...new Set(alerts.map(({value, shown}) => `${shortNameOf(value)}: ${withUnit(shown)}`))].join(" · ");
+  const urgency = Math.max(0, ...alerts.map(({value, shown}) => value.quantity === "battery" ? 0 : shown.text === "Problem" ? 1 : 2));
   const since = deviceOfflineSince(device, snapshot), part = device.availability.length > 1 && device.values.find(value => !value.isMinor && offlineSince(value, snapshot));
   const expired = readings.find(({value, time}) => isExpired(value, time));
-  if (since) return {alert, isUrgent, time: since, absence: offlineInWords(since, device.availability.find(one => snapshot.readingOf(one)?.time === since)?.topic)};
-  if (part) return {alert, isUrgent, time: offlineSince(part, snapshot), absence: `${part.name}: ${offlineInWords(offlineSince(part, snapshot))}`};
-  return {alert, isUrgent, time: (expired ?? alerts[0])?.time, absence: expired ? `silent for ${age(expired.time)}` : ""};
+  if (since) return {alert, urgency, time: since, absence: offlineInWords(since, device.availability.find(one => snapshot.readingOf(one)?.time === since)?.topic)};
+  if (part) return {alert, urgency, time: offlineSince(part, snapshot), absence: `${part.name}: ${offlineInWords(offlineSince(part, snapshot))}`};
+  return {alert, urgency, time: (expired ?? alerts[0])?.time, absence: expired ? `silent for ${age(expired.time)}` : ""};
 }
 
 /** Returns a map from each device to the time of its newest message. Written points do not count. */
@@ -145,9 +146,13 @@ async function findQuiet(listed) {
 
 /** Returns the `findings`, one for each device, and as `gaps` the sentences that say what it has not looked at. */
 export async function findByTopics(signal) {
-  const listed = devices, unlisted = shortfall, availability = listed.flatMap(device => device.availability), described = new Set(availability.map(one => one.topic));
-  const watched = listed.flatMap(device => device.values).filter(isWatched);
-  await Promise.all([catalog.load(), snapshot.update([...watched, ...availability], signal)]);
+  let listed;
+  const update = () => snapshot.update((listed = devices).flatMap(device => [...device.values.filter(value => isWatched(value) || isMeasured(value)), ...device.availability]), signal);
+  const unlisted = shortfall;
+  await Promise.all([catalog.load(), update()]);
+  const partial = await recallPartial(snapshot);
+  if (partial.hasRead) await update();
+  const values = listed.flatMap(device => device.values), described = new Set(listed.flatMap(device => device.availability).map(one => one.topic));
   const wills = catalog.usedLast(node => AVAILABILITY.test(node.path) && !described.has(node.path), Infinity), unreadWills = wills.splice(AVAILABILITY_MAX).length;
   const {found: offline} = await readOffline(wills), {silent, unread} = await findSilent(), quiet = await findQuiet(listed);
   [findingsByKey, absentTopics] = [new Map(), new Map()];
@@ -167,8 +172,11 @@ export async function findByTopics(signal) {
     add(deviceAt(one.topic), one.topic, {time: one.time, absence: silenceInWords(one), href: hashOf("topic", one.topic)});
   for (const [device, time] of quiet)
     for (const {topic} of device.values) add(device, topic, {time, absence: `silent for ${age(time)}`, href: hashOfDevice(device)});
-  const gaps = [unlisted, catalog.topics.size >= catalog.TOPICS_MAX ? `Only ${count(catalog.TOPICS_MAX)} topics are checked.` : "",
-    unreadWills + unread > 0 ? `The search for offline and silent devices has left out ${many(unreadWills + unread, "topic")}.` : ""];
+  for (const value of values.filter(one => lacksReading(one, snapshot)))
+    add(value.device, undefined, {absence: `${shortNameOf(value)}: no reading`, href: hashOfDevice(value.device)});
+  const unchecked = values.find(isUnchecked), leftOut = unreadWills + unread + partial.unread;
+  const gaps = [unlisted, unchecked && `The template of “${unchecked.device.name}” could not be read.`, catalog.topics.size >= catalog.TOPICS_MAX ? `Only ${count(catalog.TOPICS_MAX)} topics are checked.` : "",
+    leftOut > 0 ? `The search for devices in trouble has left out ${many(leftOut, "topic")}.` : ""];
   return {findings: [...findingsByKey.values()], gaps: gaps.filter(Boolean), size: listed.length};
 }
 

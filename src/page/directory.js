@@ -5,9 +5,9 @@
 
 import {events, seesAll} from "./broker.js";
 import * as catalog from "./catalog.js";
-import {isValidTopic, lineOf, makePart, VALUES_MAX} from "./description.js";
+import {binaryStates, isValidTopic, lineOf, makePart, VALUES_MAX} from "./description.js";
 import {isAnnouncement, PREFIX} from "./discovery.js";
-import {guessValue, pathInWords} from "./guesses.js";
+import {guessValue, isBatteryState, pathInWords} from "./guesses.js";
 import {COPIES, describeTopics, makersIdOf} from "./makers.js";
 import {NAMES} from "./names.js";
 import {entries, matches, revision, samples, survey} from "./survey.js";
@@ -160,6 +160,8 @@ function settleValues(device) {
     });
   const byName = new Map();
   for (const value of device.values) {
+    if (isBatteryState(value.topic, value.field) && value.states.size === 0)
+      Object.assign(value, {quantity: "battery", states: binaryStates("battery", ["low"], [])});
     const twin = byName.get(value.name) ?? byName.set(value.name, value).get(value.name);
     if (twin.topic !== value.topic && COPIES.test(value.topic)) value.isMinor = true;
     else if (twin.topic !== value.topic && samples.has(value.topic))

@@ -89,6 +89,9 @@ const rowsOf = remembering(name => {
   return {noun, number: NUMBERS.find(row => row[0].test(noun)), binary: SWITCHES.find(row => row[0].test(noun))};
 });
 
+/** @type {(topic: string, field: string) => boolean} Zigbee2MQTT has "low", "medium" or "high" in such a field */
+export const isBatteryState = (topic, field) => (field || topic).endsWith("battery_state");
+
 /** @param {string} name */
 export const isQuantity = name => Boolean(rowsOf(name).number ?? rowsOf(name).binary);
 
@@ -112,6 +115,8 @@ export function guessValue(topic, field, sample = "50") {
     return {...value, name: quantity === "battery" ? "Battery" : name, quantity, states};
   }
   const [, quantity = "", unit = ""] = number ?? [];
+  const [, stem, scale] = (unit === "°" && /(.+) ([cf])$/i.exec(name)) || [];
+  if (scale) return {...value, name: stem, quantity, unit: unit + scale.toUpperCase()};
   const isVoltage = quantity === "battery" && (/^[1-4]\.\d*[1-9]/.test(sample) || Number(sample) > 100);
   const facts = isVoltage ? {quantity: "voltage"} : {quantity, unit: METER_UNITS.get(field) ?? unit};
   return Object.assign(value, facts, {isMeter: looksLikeMeter(topic, field)});
@@ -127,6 +132,6 @@ export function guessValues(topic, fields) {
     const kind = kindOf(sample);
     const isValue =
       kind === "missing" ? sample !== "null" || isQuantity(nounOf(topic, field)) : kind !== "text" && kind !== "will";
-    return isValue && field.isWellFormed() ? [guessValue(topic, field, sample)] : [];
+    return (isValue || isBatteryState(topic, field)) && field.isWellFormed() ? [guessValue(topic, field, sample)] : [];
   });
 }

@@ -38,6 +38,10 @@ function parseHash() {
   }
 }
 
+function paintTitle() {
+  document.title = shown === "overview" ? "Hearsay" : `${find(shown).querySelector("h1").textContent} – Hearsay`;
+}
+
 function show() {
   const [next, subject, query] = parseHash(), before = shown;
   const tab = next === "topic" ? "topics" : next === "device" ? "devices" : next;
@@ -46,7 +50,7 @@ function show() {
   for (const view of Object.keys(views)) find(view).hidden = view !== next && !(next === "topic" && view === tab); // a topic appears beside the tree
   tabs.select(tab);
   views[next].show(subject, query);
-  document.title = next === "overview" ? "Hearsay" : `${find(next).querySelector("h1").textContent} – Hearsay`;
+  paintTitle();
   if (!before || next === before) return;
   const staysInTree = find("tree").contains(document.activeElement) && find("tree").offsetParent;
   if (!staysInTree) find("main").focus({preventScroll: true});
@@ -115,5 +119,6 @@ cluster.watch();
 tabs.watch();
 await directory.watch();
 window.addEventListener("hashchange", show);
+events.addEventListener("announced", paintTitle);
 show();
 attention.watch();

@@ -155,6 +155,8 @@ const TASMOTA = [
   [/\.Distance$/, "", "cm"],
   [/\.Moisture$|^Dimmer$/, "", "%"],
   [/^Wifi\.Signal$/, "Signal", "dBm", MINOR],
+  [/^ZbReceived.*\.Water$/, "", "", {states: binaryStates("moisture", ON, OFF)}],
+  [/^ZbReceived.*\.(Fire|CO)$/, "", "", {states: binaryStates("smoke", ON, OFF)}],
   [/^POWER(\d*)$/, "Switch $1"],
   [/^ENERGY\.|\.Id$/, "", "", MINOR],
 ];
@@ -280,7 +282,8 @@ function describeHomie(topic, fields, {contentOf}) {
   value.name = attribute("name") || value.name;
   value.unit = lineOf(attribute("unit") || value.unit, UNIT_MAX).replace(/^#$/, "");
   value.isMinor ||= node.startsWith("$");
-  if (/^battery/i.test(node) && value.unit === "%") value.quantity = "battery";
+  if (node === "$alert" ? /battery/i.test(id) : /^battery/i.test(node) && value.unit === "%")
+    value.quantity = "battery";
   if (node === "$state") Object.assign(value, {name: "State", states: binaryStates("problem", ["alert"], ["ready"])});
   if (node === "$alert") Object.assign(value, {translate: () => "on", states: binaryStates("problem", ON, [])});
   const root = description?.root ? willAt(`${parentOf(base)}/${lineOf(description.root)}/$state`) : [];

@@ -6,6 +6,7 @@ import {deviceAt, devices, meaningOf, namesAt, refresh, valuesAt} from "./direct
 import {isAnnouncement} from "./discovery.js";
 import {guessValue} from "./guesses.js";
 import {readNames, writeNames} from "./names.js";
+import {COUNTERS} from "./series.js";
 import {findAs, make, many, setText, visible} from "./words.js";
 
 /**
@@ -14,13 +15,7 @@ import {findAs, make, many, setText, visible} from "./words.js";
  * @typedef {Source & {element: HTMLElement, controls: HTMLInputElement[]}} Row
  */
 
-const KINDS = {
-  "": "Automatic",
-  none: "Not a counter",
-  lifetime: "Lifetime total",
-  restarting: "Restarts at 0",
-  net: "Up and down",
-};
+const KINDS = [["", "Automatic"], ["none", "Not a counter"], ...COUNTERS];
 
 /** @param {string} id */
 const part = id => findAs(`naming-${id}`, HTMLElement);
@@ -50,9 +45,7 @@ function rowOf({topic, field}) {
     controls.push(
       control("unit", make("input"), {placeholder: original.unit, maxLength: UNIT_MAX, autocapitalize: "none"}),
     );
-    controls.push(
-      control("counter", make("select", "", ...Object.entries(KINDS).map(([kind, text]) => new Option(text, kind)))),
-    );
+    controls.push(control("counter", make("select", "", ...KINDS.map(([kind, text]) => new Option(text, kind)))));
     controls[1].setAttribute("list", "naming-units");
   }
   return {topic, field, controls, element: make("div", "", ...controls)};

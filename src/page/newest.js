@@ -1,5 +1,5 @@
-// Finds the newest readings of topics. They are usually in the newest message, but there are two exceptions: Shelly's
-// notifications have only what has changed, and written points may exist only in the statistics.
+// Finds the newest readings of topics. They are usually in the newest message, but there are two exceptions: some
+// devices send only what has changed, and written points may exist only in the statistics.
 
 import {askJson, events, rights} from "./broker.js";
 import {readRange, readValues} from "./messages.js";
@@ -30,14 +30,17 @@ const KEEP_MS = 10000; // for the result of a costly request
 const KEEP_MS_EACH_SERIES = 5;
 const KEEP_MS_EACH_TOPIC = 50;
 const KEPT_MAX = 5000;
-const NOTIFICATIONS = 50;
+export const RECENT = 50; // messages
+const RECALLED_FIELDS_MAX = 500;
 const QUERY_TOPICS = 20;
 
 /** @type {Map<string, {list: Promise<SeriesList>, expiry: number}>} by filter */
 const lists = new Map();
 /** @type {Map<string, {message?: Message, time: number}>} by topic */
 const kept = new Map();
-events.addEventListener("removed", () => [lists, kept].forEach(map => map.clear()));
+/** @type {Map<string, {readings: Reading[], since?: string, id?: string, lsn?: number}>} from earlier messages, by topic */
+export const recalled = new Map();
+events.addEventListener("removed", () => [lists, kept, recalled].forEach(map => map.clear()));
 
 /** @param {string} text a part of the topic of a written point */
 export const unescaped = text => text.replace(/%[0-7][\dA-F]/gi, decodeURIComponent);
@@ -125,19 +128,21 @@ const isDue = topic =>
   performance.now() - (kept.get(topic)?.time ?? -Infinity) > KEEP_MS + KEEP_MS_EACH_TOPIC * kept.size;
 
 /**
- * @param {Message} message a notification
- * @param {AbortSignal | undefined} signal
+ * Notes the last reading of each field in a topic's messages since the previous call.
+ * @param {string} topic
+ * @param {number} limit
+ * @param {{id?: string, lsn?: number}} version tells the caller later whether the topic has changed
+ * @param {AbortSignal} [signal]
  */
-async function addEarlier(message, signal) {
-  const before = kept.get(message.topic)?.message;
-  message.earlier = before?.earlier ?? [];
-  if (before?.id === message.id) return;
-  const query = `early=1&limit=${NOTIFICATIONS}${before ? `&since=${before.time}` : ""}`;
-  const {messages} = await readRange(message.topic, query, signal).catch(() => ({messages: []})); // JetStream may refuse
-  signal?.throwIfAborted();
-  const readings = [...message.earlier, ...messages.reverse().flatMap(readingsOf)];
-  message.earlier = [...new Map(readings.map(one => [one.field, one])).values()].slice(0, KEPT_MAX);
-  kept.set(message.topic, {message, time: performance.now()});
+export async function recall(topic, limit, version, signal) {
+  const before = recalled.get(topic);
+  const query = `early=1&limit=${limit}${before?.since ? `&since=${before.since}` : ""}`;
+  const {messages} = await readRange(topic, query, signal);
+  const since = messages[0]?.time;
+  const all = [...(before?.readings ?? []), ...messages.reverse().flatMap(readingsOf)];
+  const current = all.slice(all.findLastIndex(one => !one.field) + 1); // an empty or plain body replaces all fields
+  const readings = [...new Map(current.map(one => [one.field, one])).values()].slice(0, RECALLED_FIELDS_MAX);
+  recalled.set(topic, {...before, ...version, since, readings});
 }
 
 /**
@@ -156,7 +161,10 @@ export async function readNewest(topics, signal) {
   if (kept.size > KEPT_MAX) kept.clear();
   for (const [topic, message] of found) {
     if (topic.startsWith(POINTS)) message.time = new Date(message.meta?.["time-ns"] / 1e6).toJSON() ?? message.time;
-    else if (topic.endsWith("/events/rpc")) await addEarlier(message, signal);
+    // Nearly all of Shelly's notifications are partial, so they do not wait for partial.js. JetStream may refuse.
+    else if (topic.endsWith("/events/rpc") && recalled.get(topic)?.id !== message.id)
+      await recall(topic, RECENT, {id: message.id}, signal).catch(() => signal?.throwIfAborted());
+    if (message.body) message.earlier = recalled.get(topic)?.readings;
   }
   const written = [...new Set(topics)].filter(topic => topic.startsWith(POINTS));
   if (written.length === 0) return found;

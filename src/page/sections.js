@@ -1,7 +1,7 @@
 // Reads and changes shared sections (docs/reference/SECTIONS.md), and builds their forms from the broker's table of options.
 
 import {askJson, events, rights} from "./broker.js";
-import {button, fill, make} from "./words.js";
+import {button, fill, link, make} from "./words.js";
 
 /**
  * @typedef {Record<string, string | string[]>} Options
@@ -33,11 +33,16 @@ export async function loadSections() {
  */
 export function showObstacle(element) {
   const signIn = button("Sign in", () => events.dispatchEvent(new Event("sign-in")));
-  const words = notSharing
-    ? `On this broker, alarms and phones can only be set up in the configuration file: ${notSharing}.`
-    : "Sign in as an administrator to change alarms and phones. No account yet? Add one under Users. ";
+  const users = link("#users", "Users");
+  users.onclick = () => element.closest("dialog")?.close();
+  const login = rights.user ? [] : ["Sign in as an administrator. No account yet? Add one under ", users, "."];
+  const restart =
+    "Restart the broker with “--shared-sections yes” added to its command, or “shared-sections = yes” in its configuration file. ";
+  const words = /^$|shared-sections/.test(notSharing)
+    ? ["To change alarms and phones: ", notSharing && restart, ...login]
+    : [`On this broker, alarms and phones can only be set up in the configuration file: ${notSharing}.`];
   element.hidden = !rights.admin || (!notSharing && rights.user !== "");
-  fill(element, [new Text(words), ...(notSharing ? [] : [signIn])]);
+  fill(element, [make("span", "", ...words), ...(notSharing ? [] : [signIn])]);
   return !element.hidden;
 }
 

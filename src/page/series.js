@@ -4,8 +4,8 @@
 // A browser opens only six connections to a host. A series therefore has no long poll, and only a few load at a time.
 
 import {askJson, inPath} from "./broker.js";
-import {isFilter, sortKey} from "./catalog.js";
-import {meaningOf} from "./directory.js";
+import {fits, isFilter, sortKey} from "./catalog.js";
+import {devices, meaningOf} from "./directory.js";
 import {readAfter} from "./messages.js";
 import {DAY_MS, DURATION, HOUR_MS, MINUTE_MS, resolve, stepStart} from "./ranges.js";
 import {isMeter, quantityOf} from "./readings.js";
@@ -19,7 +19,14 @@ export const PERIODS = new Map([["hour", {text: "1h", ms: HOUR_MS}], ["day", {te
   ["month", {text: "1mo", ms: 30 * DAY_MS, months: 1}], ["year", {text: "1y", ms: 365 * DAY_MS, months: 12}]]);
 /** The kinds of counters. Without `counter`, the owner's choice decides, then the topic's section, and then the device's announcement. */
 export const COUNTERS = new Map([["lifetime", "Lifetime counter"], ["restarting", "Restarting counter"], ["net", "Net counter"]]);
-export const hasBars = ({topic, field, as}) => as ? as === "meter" || as === "energy" : isMeter(topic, field);
+
+/** A filter follows its topics if all or none of them are meters. */
+export function hasBars({topic, field, as}) {
+  if (as) return as === "meter" || as === "energy";
+  const values = isFilter(topic) ? devices.flatMap(device => device.values).filter(one => one.field === field && fits(topic, one.topic)) : [];
+  const verdicts = new Set(values.map(one => isMeter(one.topic, field)));
+  return verdicts.size === 1 ? verdicts.has(true) : isMeter(topic, field);
+}
 
 const STEPS_MS = [100, 1000, 2000, 5000, 10000, 30000, ...[1, 5, 10, 30, 60, 120, 360, 720].map(n => n * MINUTE_MS), DAY_MS];
 const POINTS = 400, LOADS_MAX = 4;
@@ -110,6 +117,7 @@ export class Series {
       if (performance.now() >= this.reloadAt || await this.hasNews()) await inTurn(() => this.load());
     } catch (problem) {
       this.note = problem.message;
+      this.isForbidden = problem.status === 403;
       this.cursor = undefined;
       this.reloadAt = performance.now() + (problem.status >= 400 && problem.status < 500 ? RELOAD_MS : BUSY_RELOAD_MS);
     }
@@ -135,7 +143,7 @@ export class Series {
     const answer = await (figures === "increase" ? askForIncrease(path, this.source, this.signal) : askInZone(path, this.signal)), ended = performance.now();
     const fields = answer.fields?.map(one => one || "the whole body").join(", ");
     const omitted = answer.omitted ? `${topic} matches too many topics, so the chart leaves out ${answer.omitted} without a reading in this range.` : "";
-    Object.assign(this, {stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
+    Object.assign(this, {isForbidden: false, stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
       reloadAt: ended + (isOpen ? Math.min(Math.max(step.ms, BUSY_RELOAD_MS), RELOAD_MS) : RELOAD_MS),
       note: answer.series.length > 0 ? omitted : `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`});
     this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.trackOf(one, step, from));

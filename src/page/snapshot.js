@@ -31,7 +31,9 @@ export class Snapshot {
     for (const [topic, message] of this.messages) {
       const fields = wanted.get(topic);
       const readings = new Map([...(before.get(topic) ?? [])].filter(([field]) => fields?.has(field)));
-      for (const {field, text, time} of readingsOf(message)) if (fields?.has(field)) readings.set(field, {text, time});
+      for (const {field, text, time} of readingsOf(message))
+        if (fields?.has(field) && (time === message.time || time >= (readings.get(field)?.time ?? "")))
+          readings.set(field, {text, time});
       this.#readings.set(topic, readings);
     }
   }

@@ -3,6 +3,7 @@
 // words, and also names what its device reports, such as a low battery.
 
 import {alarmsOf} from "./attention.js";
+import {seesAll} from "./broker.js";
 import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
 import {conditionOf, watchSilence} from "./devices.js";
 import {meaningOf} from "./directory.js";
@@ -21,6 +22,7 @@ import {age, hashOf, link, make, setText, visible} from "./words.js";
 
 const LETTERS_MIN = 7; // shorter values all get the same font size
 const TROUBLES_SHOWN = 3;
+const UNNAMED = "–"; // the title of a tile whose topics the user may not be allowed to read
 
 /** @param {string[]} troubles */
 function listOf(troubles) {
@@ -100,7 +102,7 @@ export class ValueTile extends Tile {
     this.unit = make("span", "unit");
     this.remark = make("p", "note", "Loading…");
     this.title.href = hashOf("topic", topic, field ? [["field", field]] : []);
-    this.title.textContent = this.name();
+    this.title.textContent = seesAll() ? this.name() : "Loading…";
     this.element.append(
       make("h2", "", this.title),
       make("p", "reading", this.value, this.unit),
@@ -135,7 +137,7 @@ export class ValueTile extends Tile {
     const time = (reading ?? whole)?.time;
     const staleness = this.judge(snapshot, this.sources);
     const lack = message ? "This field is not in the latest message." : "No message that you may read.";
-    setText(this.title, this.name());
+    setText(this.title, seesAll() || message ? this.name() : UNNAMED);
     setText(this.value, text);
     setText(this.unit, unit);
     setText(this.remark, staleness || (time ? `${age(time)} ago` : lack));
@@ -156,7 +158,7 @@ export class ChartTile extends Tile {
     this.chart = new Chart(this.sources, this.range, {unit: item.unit});
     this.remark = make("span", "note", nameOfRange(this.range));
     this.title.href = hashOfChart(this.sources, this.range);
-    this.title.textContent = this.name();
+    this.title.textContent = seesAll() ? this.name() : "Loading…";
     this.element.classList.add("wide");
     this.element.append(
       make("div", "line", make("h2", "", this.title), this.alarm, this.remark),
@@ -173,7 +175,8 @@ export class ChartTile extends Tile {
 
   /** @param {Snapshot} snapshot */
   paint(snapshot) {
-    setText(this.title, this.name());
+    const isReadable = this.chart.series.some((/** @type {any} */ one) => one.isForbidden === false);
+    setText(this.title, seesAll() || isReadable ? this.name() : UNNAMED);
     setText(this.remark, this.judge(snapshot, this.chart.values()) || nameOfRange(this.range));
   }
 

@@ -1,5 +1,6 @@
 // What the messages of a device say: its values in words, its battery, and whether it is still there.
 
+import {asWords} from "./description.js";
 import {numberOf} from "./fields.js";
 import {now, rounded, visible} from "./words.js";
 
@@ -64,16 +65,45 @@ export function describe(value, text, time = "") {
   if (!/^-?(0|[1-9]\d{0,14})(\.\d+)?(e[-+]?\d\d?)?$/i.test(content))
     return {text: visible(content.slice(0, TEXT_MAX)), unit: ""};
   const number = scaled(value, Number(content));
-  const isLow = value.quantity === "battery" && value.unit === "%" && number <= BATTERY_LOW_PERCENT;
+  // The owner may spell "%" in any language, but may also correct it to volts.
+  const isPercent = [value.unit, value.original?.unit].includes("%") && !/^m?V/i.test(value.unit);
+  const isLow = value.quantity === "battery" && isPercent && number <= BATTERY_LOW_PERCENT;
   return {text: digitsOf(value, number), unit: value.unit, number, isTrouble: isLow};
 }
 
 /**
  * Returns whether a value can call for attention, as a battery or a leak can.
- * @param {Value} value
+ * @param {import("./description.js").Value} value
  */
 export const mayAlert = ({quantity, states}) =>
   quantity === "battery" || [...states.values()].some(state => state.isTrouble);
+
+/**
+ * Returns the name of a value below that of its device.
+ * @param {Value} value
+ */
+export const shortNameOf = ({name, device, quantity, states}) =>
+  name === device.name ? asWords(quantity || (states.size > 0 ? "state" : "value")) : name;
+
+/**
+ * Returns whether a value may alert, but has a template that the web UI cannot read.
+ * @param {Value} value
+ */
+export const isUnchecked = value => value.isRaw && mayAlert(value);
+
+/**
+ * Returns whether a working device always has a reading of this value. Zigbee2MQTT sends null for unknown settings and batteries.
+ * @param {Value} value
+ */
+export const isMeasured = ({isMinor, unit, quantity, topic}) =>
+  !isMinor && Boolean(unit || quantity) && !/battery|time|date|enum/.test(quantity) && !topic.startsWith("$");
+
+/** @type {(value: Value, snapshot: Snapshot) => boolean} tells whether the device says that its sensor does not work */
+export const lacksReading = (value, snapshot) =>
+  isMeasured(value) &&
+  [snapshot.readingOf(value)?.text, snapshot.messages.get(value.topic)?.body].some((text = "") =>
+    /^"?(null|nan|unavailable|unknown)"?$/i.test(text),
+  );
 
 /**
  * Returns whether a device disconnects between its readings.

@@ -196,7 +196,8 @@ def test_a_rule_is_replayed_as_the_broker_runs_it(broker):
         }}, {json.dumps([points, [rule for rule, _ in cases]])})"""
         )
         assert found == [spans for _, spans in cases]
-        page.wait("#alarms-obstacle", "shared-sections")
+        page.wait("#alarms-obstacle", "--shared-sections yes")
+        page.wait("#alarms-obstacle a", "Users")
 
 
 @pytest.mark.long

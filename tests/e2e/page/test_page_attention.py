@@ -8,6 +8,7 @@ from support import mqtt
 from support.browser_page import PHONE, Page
 from support.cluster import free_ports, wait_for
 from support.house import HOSTILE, add_user, announcement, publish_all, publish_lines, save_board
+from support.mixed_house import retain
 
 pytestmark = pytest.mark.long
 
@@ -53,6 +54,49 @@ def test_each_view_names_the_troubles(cluster, tmp_path):
         page.fill("#login-secret", "guest-secret")
         page("await page.keyboard.press('Enter')")
         page.wait("#wall-troubles li:only-child", "Water 3")
+
+
+@pytest.mark.parametrize("statistics", ["0", "1y"])
+def test_no_alert_is_hidden(cluster, statistics):
+    """Broken if a partial message, an owner's unit or a full wall hides an alert, or a dead sensor looks healthy."""
+    [broker] = cluster.make(1, args=["--statistics", statistics])
+    publish_lines(
+        broker,
+        [
+            announcement("Loft", "Loft", "binary_sensor", "loft", dev_cla="smoke", val_tpl="{{value_json.s}}"),
+            announcement("Odd", "Smoke", "binary_sensor", "odd", dev_cla="smoke", val_tpl="{{f(value_json.s)}}"),
+            announcement("Tub", "Leak", "binary_sensor", "tub", dev_cla="moisture"),
+        ],
+    )
+    leaks = [{"water_leak": True, "battery": 3}, {"linkquality": 3}]
+    retain(
+        broker,
+        [
+            *((f"zigbee2mqtt/leak{i}", body) for i in range(6) for body in leaks),
+            *(("loft", body) for body in [{"s": "ON"}, *[{"rssi": 1}] * 60]),
+            ("tele/zb/SENSOR", {"ZbReceived": {"0x1": {"Water": 1}}}),
+            ("tele/zb/SENSOR", {"ZbReceived": {"0x2": {"Humidity": 40}}}),
+            ("tub", "unavailable"),
+            ("tele/frz/SENSOR", {"DS18B20": {"Temperature": None}}),
+            ("zigbee2mqtt/tuya", {"battery_state": "low"}),
+            ("yard", {"battery": 4, "temperature_C": 4}),
+            ("$names/yard", {"fields": {"battery": {"name": "Akku", "unit": "Prozent"}}}),
+            ("homie/5/a/$description", {"name": "A"}),
+            ("homie/5/a/$alert/battery", "Nearly empty"),
+        ],
+    )
+    with Page(broker.url("/#boards/home?wall=1")) as page:
+        page.wait("#wall-troubles .alarm-on:nth-child(8) + li", "5 more devices")
+        page.go("#overview")
+        page.wait("#unchecked", "The template of “Odd”")
+        page.click("#card-devices button")
+        for words in ("Battery: 3 %", "Smoke: Detected", "Leak: no reading", "Temperature: no reading", "4 Prozent"):
+            page.wait("#card-devices", words)
+        retain(broker, [("loft", {"s": "OFF"}), ("loft", {"rssi": 1})])
+        page.go("#devices")
+        page.wait(".device:has-text('yard')", "Temperature4 °C")
+        assert page.texts(".device.absent h2") == ["frz", "Odd", "Tub"]
+        page.wait(".device:has-text('Loft')", "Clear")
 
 
 def test_a_partial_look_is_not_all_right(cluster, tmp_path):

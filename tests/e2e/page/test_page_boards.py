@@ -121,12 +121,15 @@ def test_rights_apply_to_boards(broker):
         sign_in(page, "guest")
         page.wait("#pinned .tile:nth-child(1)", "1")
         page.wait("#pinned .tile:nth-child(2)", "No message that you may read")
-        page.wait("#pinned .tile:nth-child(3)", "'subscribe'")
+        page.wait("#pinned .tile:nth-child(3)", "No message that you may read")
+        assert page.texts("#pinned .tile h2") == ["open", "–", "–"]
         assert "737" not in page.text("#pinned .tiles")
         page.click("#pinned-edit")
         page.click("#board-edit")
         page.click("[aria-label='Remove: open']")
         page.wait("#boards .warning", "The board was not saved")
+        page.go("#device/open")
+        page.wait("#device-connection", "No message that you may read says")
 
 
 @pytest.mark.long

@@ -45,16 +45,16 @@ def test_charts_and_tiles_follow_the_owner(broker):
     """Broken if a pinned tile keeps an old name or unit, or if a filter's meters do not each count by their own kind."""
 
     def name(topic, device, unit, counter):
-        names = {"name": device, "fields": {"energy": {"name": "Use", "unit": unit, "counter": counter}}}
+        names = {"name": device, "fields": {"n": {"name": "Use", "unit": unit, "counter": counter}}}
         broker.publish(f"$names/{topic}", json.dumps(names), headers=RETAIN)
 
-    charts.publish(broker, [(topic, {"energy": n}) for n in (700, 702, 695) for topic in ("m/a", "m/b")])
+    charts.publish(broker, [(topic, {"n": n}) for n in (700, 702, 695) for topic in ("m/a", "m/b")])
     name("m/a", "Grid", "kWh", "net")
     name("m/b", "Oven", "Wh", "lifetime")
-    with Page(broker.url("/#charts?topic=m/+&field=energy")) as page:
+    with Page(broker.url("/#charts?topic=m/+&field=n")) as page:
         page.wait(".legend li:has-text('Grid')", "-5 kWh")
         page.wait(".legend li:has-text('Oven')", "2 Wh")
-        page.go("#charts?topic=m/a&field=energy")
+        page.go("#charts?topic=m/a&field=n")
         page.wait("#chart-name", "Grid › Use")
         page.click("#chart-pin")
         page.click("#pin-save")

@@ -83,6 +83,7 @@ def test_the_owner_names_a_device(cluster, tmp_path):
         page("await page.locator('#naming form').evaluate(form => form.reset())")
         page.click("#naming-save")
         page.wait("#device-name", "sensors/gas")
+        assert page("return page.title()") == "sensors/gas – Hearsay"
         assert read_names(broker) == {"$names/z/flow": {"mine": 1}}
 
 
