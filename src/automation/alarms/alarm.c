@@ -667,10 +667,11 @@ alarm_count_overdue(const struct automaton *a, struct str *topic)
     uint64_t           count = 0;
     LIST_EACH(node, &rows->suspended)
     {
-        const struct row *row      = LIST_OF(node, struct row, timer);
-        int64_t           heard_ms = a->no_data_ms > 0 ? ((const struct freshness *)row)->last.ms
-                                                       : ((const struct alarm_row *)row)->cause_time.ms;
-        bool              is_overdue =
+        const struct row *row = LIST_OF(node, struct row, timer);
+
+        int64_t heard_ms = a->no_data_ms > 0 ? ((const struct freshness *)row)->last.ms
+                                             : ((const struct alarm_row *)row)->cause_time.ms;
+        bool    is_overdue =
             row->due_ms <= a->now_ms || heard_ms <= a->wall.ms - (int64_t)automaton_silence_ms(a);
         if (is_overdue && count++ == 0)
             *topic = rows_topic(rows, row);

@@ -219,13 +219,14 @@ freshness_update_notes(struct automaton *a)
 static bool
 forget_row(void *ctx, struct row *row)
 {
-    const struct forgetting *job        = ctx;
-    const struct freshness  *f          = (const struct freshness *)row;
-    const struct entry       e          = {.mark  = f->newest_mark,
-                                           .wall  = f->newest_time,
-                                           .topic = rows_topic(&job->automaton->freshness, row)};
-    bool                     is_deleted = e.mark.seq != 0 ? deletions_cover(job->deletions, &e)
-                                                          : deletions_concern(job->deletions, e.topic);
+    const struct forgetting *job = ctx;
+    const struct freshness  *f   = (const struct freshness *)row;
+    const struct entry       e   = {.mark  = f->newest_mark,
+                                    .wall  = f->newest_time,
+                                    .topic = rows_topic(&job->automaton->freshness, row)};
+
+    bool is_deleted = e.mark.seq != 0 ? deletions_cover(job->deletions, &e)
+                                      : deletions_concern(job->deletions, e.topic);
     if (is_deleted)
         notes_set(&job->automaton->notes, f->last.key, 0);
     return is_deleted || !job->deletions;

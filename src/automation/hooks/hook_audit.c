@@ -413,11 +413,12 @@ on_answer(void *ctx, const struct http_client_answer *answer)
     if (merged_count == 0 &&
         (hook_options_is_rejection(o, answer->status) || answer->status == 410))
         end_correction(a, state, false);
-    bool     is_missing = answer->status == 404 && hook_url_has_fixed_path(o->url);
-    uint64_t first_ms   = o->retry_ms < HOOK_PROBE_MS_MAX ? o->retry_ms : HOOK_PROBE_MS_MAX;
-    uint64_t asked_ms   = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
-                                                                           : HOOK_RETRY_AFTER_MS_MAX;
-    a->retry_ms         = a->retry_ms > 0 ? hook_probe_next_ms(a->retry_ms, is_missing) : first_ms;
+    bool is_missing = answer->status == 404 && hook_url_has_fixed_path(o->url);
+
+    uint64_t first_ms = o->retry_ms < HOOK_PROBE_MS_MAX ? o->retry_ms : HOOK_PROBE_MS_MAX;
+    uint64_t asked_ms = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
+                                                                         : HOOK_RETRY_AFTER_MS_MAX;
+    a->retry_ms       = a->retry_ms > 0 ? hook_probe_next_ms(a->retry_ms, is_missing) : first_ms;
     a->retry_at =
         mono_after(server_now(a->server), asked_ms > a->retry_ms ? asked_ms : a->retry_ms);
 }

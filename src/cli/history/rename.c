@@ -29,7 +29,8 @@ static const struct command_line usage = {
     .about        = "Shows the history of OLD as the earlier history of NEW, in charts, 'hearsay\n"
                     "history' and InfluxQL, on all brokers. Both names are topics, or both are\n"
                     "TOPIC#FIELD. No data is moved, and messages keep their topics. Lists the\n"
-                    "alarms, other sections and boards that still use OLD. Requires the admin role.",
+                    "alarms, other sections and boards that still use OLD. "
+                    "Requires the admin role.",
     .operands_max = 2,
     .examples     = "  hearsay rename zigbee/hall zigbee/hall-2 --move\n"
                     "  hearsay rename 'tele/plug/SENSOR#ENERGY.Power' 'shelly/plug#apower'\n"

@@ -400,8 +400,8 @@ static const struct http_param rows[] = {
                          .has_near_misses = true, .changes_result = is_time),
     [STEP]  = HTTP_PARAM(
          "step", TEXT,
-         "a duration, months or years such as 1mo, or none for single readings; by default one that "
-          "gives at most 300 points",
+         "a duration, months or years such as 1mo, or none for single readings; by default "
+          "one that gives at most 300 points",
          .has_near_misses = true, .changes_result = is_time),
     [ZONE]    = HTTP_PARAM("tz", TEXT,
                            "the time zone whose calendar the steps follow, such as Europe/Berlin"),

@@ -18,7 +18,15 @@ OPTIONS = {
     "layer automation": "self-alarms=yes shared-sections=yes heartbeat-url=http://127.0.0.1:1",
     "engine jetstream": "nats=nats://127.0.0.1:1 nats-user=ann streams=2",
 }
-TOPIC_KEYS = ["statistics=no", "readings=1d", "time-field=at", "Time-Zone=UTC", "stale-after=1h", "counter=net", "messages=no"]
+TOPIC_KEYS = [
+    "statistics=no",
+    "readings=1d",
+    "time-field=at",
+    "Time-Zone=UTC",
+    "stale-after=1h",
+    "counter=net",
+    "messages=no",
+]
 SECTIONS = {"alarm": "automation", "republish": "automation", "hook": "automation", "bridge": "bridge"}
 SETTINGS = {
     "engine=jetstream": "engine = jetstream needs the engine jetstream",
