@@ -19,13 +19,18 @@
 static inline void
 backup_mark_write(const char *folder)
 {
-    char path[PATH_MAX];
+    char        path[PATH_MAX];
+    struct stat st;
     if (snprintf(path, sizeof path, "%s/" BACKUP_MARK, folder) >= (int)sizeof path)
         return;
     (void)unlink(path);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    if (fd >= 0)
-        close(fd);
+    if (fd < 0)
+        return;
+    /* Root leaves no file of its own in the folder of a service. */
+    if (geteuid() == 0 && (stat(folder, &st) != 0 || fchown(fd, st.st_uid, st.st_gid) != 0))
+        (void)unlink(path);
+    close(fd);
 }
 
 /* Returns milliseconds since 1970, or 0 if the folder has no mark. */
