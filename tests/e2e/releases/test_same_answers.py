@@ -49,6 +49,10 @@ def find_reason(name, values, old, new):
         return "every number is percent-decoded"
     if name in ("import", "alarm_dead", "alarm_after", "counter") and old[0] == 200:
         return "0.4.0 does not know the parameter"
+    if name == "rp" and values == ["%zz"] and old[0] == 200:
+        return "0.4.0 ignores the policy of a query"
+    if new == (old[0], old[1].replace('"admin":true}', '"admin":true,"points":true}')):
+        return "the rights have one more key"
     if name in ("final", "grace") and new[0] == 400:
         return "0.4.0 does not know this parameter of work groups"
     if name == "factor" or new[1] != old[1] == new[1].replace(", factor", ""):
