@@ -532,7 +532,7 @@ def test_a_link_that_breaks_half_way(cluster):
             relay.heal()
     a.publish("cam", picture(MOST, 3))
     b.kill()  # while it comes
-    b.start()
+    b.start(ready=False).wait_ready(60)  # it is ready only after the transfer
     cluster.wait_linked(30)
     cluster.wait_equal(60)
     assert [body_of(m) for m in b.read_all()] == [picture(MOST, i) for i in range(4)]
