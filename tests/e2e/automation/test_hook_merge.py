@@ -95,6 +95,11 @@ def test_query_adds_only_its_own_parameters(cluster):
     assert urllib.parse.parse_qsl(first.path.removeprefix("/x?")) == [("key", "1"), (hostile, hostile), ("n", "2")]
     assert (first.body, second.path) == (b"hello", "/y?key=1")
     assert "not a JSON object" in reports(broker)["h"]["last_error"]
+
+
+def test_the_test_of_a_hook_fails_with_its_query(cluster):
+    endpoint = Endpoint(cluster)
+    broker = start(cluster, hook("h", endpoint.url, "query = body", "body = 'hello'"))
     test = ["hook", "test", "h", "--data", broker.data, "--body"]
     assert "`query`" in hearsay(*test, "no object").stderr
     assert hearsay(*test, "{}").returncode == 0
