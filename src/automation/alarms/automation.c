@@ -45,7 +45,7 @@ struct automation {
     struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
 };
 
-/* What this broker knows about one name of a section.  Removed sections keep their records, so no
+/* A listing holds the facts about one section name.  Removed sections keep their records, so no
  * regular work may visit all of them. */
 struct listing {
     struct list                  foreign;

@@ -69,7 +69,7 @@ struct automaton_kind {
 extern const struct automaton_kind alarm_kind, republish_kind;
 extern const struct section_option alarm_option_table[], republish_option_table[];
 
-/* What the status says about the values of an alarm's topics (freshness.h).  It names no topic,
+/* The census sums up an alarm's missing values for the status (freshness.h).  It names no topic,
  * because a monitor may read the status without any right to the topics. */
 struct value_census {
     struct wall oldest;        /* the oldest last value, among the lacking topics if any; or 0 */

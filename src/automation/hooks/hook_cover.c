@@ -11,7 +11,7 @@ enum {
     ROWS_MAX    = 20000, /* the states of further topics are posted */
 };
 
-/* What a state "on" says about a disk. */
+/* A symptom names the disk that a state "on" concerns. */
 struct symptom {
     uint64_t disk;    /* the hash of the broker's name; 0: the state concerns no disk */
     bool     is_full; /* a mere warning speaks for no other state */

@@ -22,7 +22,7 @@ struct move {
     struct buf                text; /* the new value of an option */
     const char               *problem;
     /* The first passes find these facts. */
-    bool has_old, has_new, has_others, has_states; /* what the option `topic` matches */
+    bool has_old, has_new, has_others, has_states; /* the option `topic` matches these topics */
     bool reads_moved, reads_unmoved;               /* fields of the section's own messages */
     bool is_moving;                                /* the section has to watch the new topic */
 };

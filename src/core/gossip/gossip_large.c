@@ -60,8 +60,8 @@ takes_erased(const struct gossip_link *l, const struct batch *b)
     return l->peer.capabilities & CAN_ERASE && batch_is_valid(b);
 }
 
-/* An older broker may join while the log has packed writes, and would take them for empty.  If they
- * arrive as expired messages, it fetches their readings from its peers. */
+/* An older broker may join while the log has packed writes, and would take them for empty.  So it
+ * gets the writes as expired messages, and fetches their readings from its peers. */
 static struct batch *
 expire_packed_writes(struct out *out, struct batch *b)
 {
