@@ -110,6 +110,13 @@ choose_interface(struct draft *d, const struct place *p, const struct endpoint *
                          "the broker's host, %s, is not an address of this machine in a network, "
                          "so it cannot share %s: correct that name or address",
                          host, text);
+    /* In keepalived's files, these characters begin comments, quotes, variables and blocks. */
+    const char *special = strpbrk(out->name, "#!\"'\\${}");
+    if (special)
+        return place_say(p,
+                         "keepalived cannot use the network interface '%s', whose name contains "
+                         "'%c': rename the interface",
+                         out->name, *special);
     return (keepalived_is_same_network(&self, shared) && !is_reserved(shared, &out->mask)) ||
            place_say(p,
                      "%s is not an address for a machine in the network of %s (%s): share a free "

@@ -478,7 +478,9 @@ def test_an_address_that_cannot_be_shared_is_refused(hosts):
     )
     second.run("mkdir /etc/keepalived; ln -s nowhere /etc/keepalived/keepalived.conf")
     check_refusal(second, "hearsay join --service < invitation", "cannot read")
-    second.run("rm /etc/keepalived/*; ip address flush dev eth0")
+    second.run("rm /etc/keepalived/*; ip link set eth0 down; ip link set eth0 name '#lan' up")
+    check_refusal(second, "hearsay join --service < invitation", "rename the interface")
+    second.run("ip link set '#lan' down; ip link set '#lan' name eth0 up; ip address flush dev eth0")
     check_refusal(second, "hearsay join --service < invitation", "not an address of this machine")
 
     said = first.run("hearsay invite 10.0.0.2 --service | hearsay join --dir far")
