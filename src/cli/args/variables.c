@@ -15,7 +15,9 @@ enum { KEY_BYTES_MAX = 255 };
 #define CONNECTION "host, port, broker, cafile, user, credentials, "
 
 /* The options that have a variable.  Add one only if no other command, and not the broker, has an
- * option of that name.  A new command may also have the connection's variables, and "json". */
+ * option of that name.  A new command may also have the connection's variables, and "json".
+ * `hook`, `rename` and `section` share further names, which they have read since their first
+ * release. */
 static const struct {
     const char *command, *options;
 } readers[] = {
@@ -38,7 +40,7 @@ static const struct {
     {"health", "host, port, ready, writable"},
     {"history", CONNECTION "topic, field, since, until, step, tz, with, list, chart, csv, columns, "
                            "json, early, timeout"},
-    {"hook", CONNECTION "body"},
+    {"hook", CONNECTION "topic, body"},
     {"import", "from, from-credentials, from-cafile, history, time-field, database, "
                "default-policy, time-column, time-format, decimal, column, "
                "name-column, unit, header, topic, replace, skip, quiet, timeout, host, "
@@ -53,9 +55,9 @@ static const struct {
     {"publish", CONNECTION "topic, lines, crlf, bom, utf16, once, json, type, encoding, meta, "
                            "retain, expire, delay, at, key, lamport, after, acks, timeout, quiet"},
     {"reload", CONNECTION "shrink-statistics"},
-    {"rename", CONNECTION "undo, json"},
+    {"rename", CONNECTION "list, undo, json"},
     {"restore", "data, force, damaged, quiet"},
-    {"section", CONNECTION "prune, json"},
+    {"section", CONNECTION "prune, dry-run, json"},
     {"status", CONNECTION "timeout, watch, json"},
     {"sub", CONNECTION "password, url, topic, from, until, last, order, cursor-file, early, "
                        "json, format, exec, count, timeout, verbose, no-newline, no-retained, "

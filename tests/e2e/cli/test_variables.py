@@ -37,7 +37,7 @@ def test_no_command_gains_the_variable_of_another_or_loses_its_own() -> None:
     for command, names in now.items():
         others = [options for other, options in now.items() if other != command]
         taken = set().union(*(before.values() if command == "broker" else others))
-        own = before.get(command, CONNECTION | {"json"})
+        own = before.get(command, released.get(command, CONNECTION | {"json"}))
         assert names & taken <= own, command
         assert names >= {name for name in released.get(command, ()) if name in own or name not in taken}, command
         assert names >= before.get(command, set()), command
@@ -61,3 +61,12 @@ def test_a_script_with_the_variables_of_other_commands(cluster: Cluster, tmp_pat
     broker.publish("u", "a message")
     assert '"a message"' in run("export", "--topic", "u")
     assert run("delete", "--topic", "u") == "1 message would be deleted\n"
+
+
+def test_a_dry_run_by_variable_changes_no_section(cluster: Cluster) -> None:
+    # Broken if a script that only checks its sections with 0.4.0 applies them after the upgrade.
+    [broker] = cluster.make(1, args=["--shared-sections", "yes"])
+    words = ["section", "set", "alarm", "warm", "topic=t", "when=value() > 30", "--data", str(broker.data)]
+    for env, is_stored in ({"HEARSAY_DRY_RUN": "yes"}, False), ({}, True):
+        assert hearsay(*words, env=env).returncode == 0
+        assert ("warm" in hearsay("section", "print", "--data", str(broker.data)).stdout) == is_stored
