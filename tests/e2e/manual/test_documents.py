@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from support import nats, npm
+from support import client_packages, nats, npm
 from support.browser import Browser
 from support.cluster import BIN, ROOT, clean_env, hearsay, install, wait_for
 from support.documents import COMMAND, blocks, documents, headings, links, source, steps
@@ -85,11 +85,27 @@ def test_the_tutorial_with_a_phone(cluster, tmp_path_factory, monkeypatch):
         reader.follow("docs/TUTORIAL.md")
 
 
+@pytest.fixture
+def with_client(tmp_path_factory):
+    return {"PYTHONPATH": f"{client_packages.installed(tmp_path_factory)}/python"}
+
+
+@pytest.mark.ci
 @pytest.mark.loopback_only
-def test_the_tutorial_for_programmers(tmp_path):
-    # Broken if a cursor or a session misses a message that one of two separated brokers has accepted.
-    with Reader(tmp_path) as reader:
+def test_the_tutorial_for_programmers(with_client, tmp_path):
+    # Broken if a follower, a worker or a watcher misses a message across a crash or a partition.
+    with Reader(tmp_path, with_client) as reader:
         reader.follow("docs/PROGRAMMING.md")
+
+
+@pytest.mark.ci
+@pytest.mark.loopback_only
+def test_the_program_of_the_readme(with_client, tmp_path):
+    # Broken if the first program that anybody sees does not get its own message.
+    with Reader(tmp_path, with_client) as reader:
+        reader.write("first.py", re.search(r"```python\n(.*?)```", source("README.md"), re.S)[1])
+        reader.start_broker("hearsay broker")
+        reader.start("python3 first.py", "orders/new {'item': 'tea'}")
 
 
 @pytest.fixture(scope="module")
