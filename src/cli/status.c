@@ -113,7 +113,7 @@ put_mqtt(const struct view *all)
         (view_count(&mqtt, "sessions") == 0 && view_count(&mqtt, "dropped") == 0))
         return;
     put("mqtt         clients: %.*s connected", view_get(&mqtt, "clients"));
-    put(", %.*s with those that will come back", view_get(&mqtt, "sessions"));
+    put(", %.*s including offline sessions", view_get(&mqtt, "sessions"));
     put("; filters: %.*s", view_get(&mqtt, "filters"));
     put("; messages dropped: %.*s", view_get(&mqtt, "dropped"));
     if (view_count(&mqtt, "dropped") > 0 && view_get(&mqtt, "refused")) {
@@ -164,11 +164,11 @@ put_statistics(const struct view *all)
     if (view_count(&sums, "damaged_blocks") > 0)
         put("; blocks of readings found damaged: %.*s", view_get(&sums, "damaged_blocks"));
     if (view_count(&sums, "missed") > 0)
-        put("; %.*s messages were gone before they were counted", view_get(&sums, "missed"));
+        put("; %.*s messages were removed before they were counted", view_get(&sums, "missed"));
     if (view_count(&sums, "refused") > 0)
-        put("; a limit has kept out %.*s readings (see the log)", view_get(&sums, "refused"));
+        put("; %.*s readings were refused at a limit (see the log)", view_get(&sums, "refused"));
     if (view_get(&sums, "readings_days"))
-        put("; single readings will last %.*s days", view_get(&sums, "readings_days"));
+        put("; individual readings will last %.*s days", view_get(&sums, "readings_days"));
     if (view_get(&sums, "readings_topics"))
         put(" in %.*s", view_get(&sums, "readings_topics"));
     if (view_get(&sums, "warning"))

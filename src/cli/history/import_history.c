@@ -336,12 +336,12 @@ report_counts(const struct history_input *in, const struct options *o, const str
                  : a->refused_count + in->spool.refused_count == 0 ? ", which the broker keeps, too"
                                                                    : "");
     if (a->refused_count > 0)
-        cli_sayf(
-            o,
-            "the broker left out %llu row%s older than its option statistics, or excluded by a "
-            "[topic] section or a limit (%d series, %d fields for each topic)\n",
-            (unsigned long long)a->refused_count, history_plural(a->refused_count),
-            STATISTICS_SERIES_MAX, STATISTICS_FIELDS_MAX);
+        cli_sayf(o,
+                 "the broker left out %llu row%s older than the option statistics allows, or "
+                 "excluded by a "
+                 "[topic] section or a limit (%d series, %d fields for each topic)\n",
+                 (unsigned long long)a->refused_count, history_plural(a->refused_count),
+                 STATISTICS_SERIES_MAX, STATISTICS_FIELDS_MAX);
 }
 
 static int
@@ -352,11 +352,11 @@ report(struct history_input *in, const struct options *o, const struct sender *s
         in->line > 0 && in->spool.series_count == 0 && !(in->text_count > 0 && a->keeps_texts);
     report_counts(in, o, sum);
     if (sum->bare > 0)
-        cli_sayf(
-            o,
-            "%llu rows stay as they were: the broker has only their sums, of more readings than "
-            "the file has. To replace such an hour, import all of its readings\n",
-            (unsigned long long)sum->bare);
+        cli_sayf(o,
+                 "%llu rows stay as they were: the broker has only summaries, which cover more "
+                 "readings than "
+                 "the file has. To replace such an hour, import all of its readings\n",
+                 (unsigned long long)sum->bare);
     if (in->spool.refused_count > 0)
         cli_sayf(o,
                  "%llu reading%s beyond the limits of %d series, and %d fields for each topic: "
@@ -413,9 +413,8 @@ offer_undo(const struct options *o, const struct sender *s)
         return;
     }
     if (!s->is_recorded && s->bare > 0)
-        cli_sayf(
-            o,
-            "upgrade the brokers before an undo: their release would delete the rows that stay\n");
+        cli_sayf(o, "upgrade the brokers before an undo: their release would also delete the "
+                    "unchanged rows\n");
     import_report_undo(o, buf_str(&s->ids));
 }
 
