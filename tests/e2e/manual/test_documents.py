@@ -232,7 +232,7 @@ def test_an_operator_is_told_of_each_alarm():
 
 def test_links_lead_somewhere():
     # Broken if a document points at a file or a heading that is not there.
-    known = {name: headings(name) for name in [*documents(), *glob.glob("src/*/README.md", root_dir=ROOT)]}
+    known = {name: headings(name) for name in [*documents(), "bench/README.md", *glob.glob("src/*/README.md", root_dir=ROOT)]}
     broken = [f"{name}: {path}#{heading}" for name in known for path, heading in links(name)
               if not os.path.exists(os.path.join(ROOT, path)) or heading and heading not in known[path]]
     assert not broken, "\n".join(broken)
