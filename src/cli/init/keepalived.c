@@ -110,8 +110,8 @@ choose_interface(struct draft *d, const struct place *p, const struct endpoint *
                          "the broker's host, %s, is not an address of this machine in a network, "
                          "so it cannot share %s: correct that name or address",
                          host, text);
-    /* In keepalived's files, these characters begin comments, quotes, variables and blocks. */
-    const char *special = strpbrk(out->name, "#!\"'\\${}");
+    /* In keepalived's files, these characters mark comments, strings and blocks. */
+    const char *special = strpbrk(out->name, "#!\"{}");
     if (special)
         return place_say(p,
                          "keepalived cannot use the network interface '%s', whose name contains "
