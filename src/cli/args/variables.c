@@ -16,12 +16,12 @@ enum { KEY_BYTES_MAX = 255 };
 
 /* The options that have a variable.  Add one only if no other command, and not the broker, has an
  * option of that name.  A new command may also have the connection's variables, and "json".
- * `hook`, `rename` and `section` share further names, which they have read since their first
- * release. */
+ * `alarms mute`, `hook`, `rename` and `section` share further names, which they have read since
+ * their first release. */
 static const struct {
     const char *command, *options;
 } readers[] = {
-    {"alarms", CONNECTION "for, json"},
+    {"alarms", CONNECTION "for, topic, json"},
     {"backup", "data, force, rotate, damaged, no-readings, quiet"},
     {"bench", "host, port, topic, topics, publish, subscribe, publishers, "
               "subscribers, window, rate, size, count, warm, time, ids, json, user, "

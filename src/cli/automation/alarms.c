@@ -97,8 +97,9 @@ change_mute(const struct options *o, struct hearsay *h)
 static bool
 are_operands_valid(const struct options *o)
 {
+    /* HEARSAY_TOPIC narrows a mute.  The list ignores it, because it may be meant for `publish`. */
     if (o->operand_count == 0)
-        return !options_text(o, "for") && !options_text(o, "topic");
+        return !options_text(o, "for") && options_value(o, "topic")->flags == 0;
     return o->operand_count == 2 &&
            strcmp(o->operand[0], options_text(o, "for") ? "mute" : "unmute") == 0;
 }

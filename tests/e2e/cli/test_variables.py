@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from support.charts import ON, iso, midnight, points
-from support.cluster import BIN, Cluster, clean_env, hearsay
+from support.cluster import BIN, Cluster, clean_env, hearsay, wait_for
 from support.releases import build
 
 CONNECTION = {"host", "port", "broker", "cafile", "user", "credentials"}
@@ -34,6 +34,7 @@ def list_variables(program: str) -> dict[str, set[str]]:
 def test_no_command_gains_the_variable_of_another_or_loses_its_own() -> None:
     # Broken if the same environment makes a command do something else after an upgrade.
     before, released, now = map(list_variables, (build("8c1487a7"), build("08899128"), BIN))
+    before["alarms"].add("topic")  # Only mutes read it, and they are new in 0.4.0.
     for command, names in now.items():
         others = [options for other, options in now.items() if other != command]
         taken = set().union(*(before.values() if command == "broker" else others))
@@ -70,3 +71,15 @@ def test_a_dry_run_by_variable_changes_no_section(cluster: Cluster) -> None:
     for env, is_stored in ({"HEARSAY_DRY_RUN": "yes"}, False), ({}, True):
         assert hearsay(*words, env=env).returncode == 0
         assert ("warm" in hearsay("section", "print", "--data", str(broker.data)).stdout) == is_stored
+
+
+def test_a_variable_narrows_a_mute_but_not_the_list(cluster: Cluster) -> None:
+    # Broken if a script that mutes one topic with 0.4.0 mutes them all, or one of 0.3.0 cannot list the alarms.
+    [broker] = cluster.make(1, args=["--shared-sections", "yes"])
+
+    def run(*words: str) -> subprocess.CompletedProcess[str]:
+        return hearsay(*words, "--data", str(broker.data), env={"HEARSAY_TOPIC": "t/attic"})
+
+    assert run("section", "set", "alarm", "warm", "topic=t/+", "when=value() > 30").returncode == 0
+    wait_for(lambda: "warm for t/attic" in run("alarms", "mute", "warm", "--for", "1h").stderr, 30, "the mute")
+    assert run("alarms").returncode == 0
