@@ -99,6 +99,18 @@ visit_difference(struct job *j, const struct view *v)
 }
 
 static void
+warn_of_absent_member(struct job *j, const struct view *member)
+{
+    bool is_reachable;
+    if (json_bool(view_get(member, "reachable"), &is_reachable) && !is_reachable)
+        fprintf(j->report,
+                "warning: the broker %.*s is unreachable, and may have alarms or boards that "
+                "still use the old name: %s when it is back\n",
+                STR_ARG(view_raw(member, "address")),
+                j->moves ? "repeat this command" : "repeat this command with --move");
+}
+
+static void
 visit_mute(struct job *j, const struct view *v)
 {
     const struct str filter = copy_member(j, v, "topic");
@@ -273,6 +285,7 @@ uses_report(struct hearsay *h, const struct options *o, const struct view *renam
         series_name_parse(str_of(o->operand[1]), &j.r.to))
         return EXIT_OK;
     j.r.factor = arena_copy(&j.arena, view_raw(rename, "factor"));
+    visit_list(&j, "/cluster", "members", warn_of_absent_member);
     visit_list(&j, "/cluster", "differences", visit_difference);
     visit_list(&j, "/sections", "sections", visit_section);
     visit_list(&j, "/alarms", "muted", visit_mute);

@@ -115,3 +115,19 @@ def test_an_alarm_in_the_file_of_a_peer_is_named(cluster, tmp_path):
     cluster.add(there, args=["--config", str(tmp_path / "a.conf")]).start()
     wait_for(lambda: "differences" in broker.http("GET", "/cluster").json(), 30, "the peer's sections")
     assert "not checked: alarm local at the broker" in broker.cli("rename", "shed/a", "shed/b").stdout
+
+
+@pytest.mark.long
+def test_the_command_warns_of_an_unreachable_member(cluster):
+    """Broken if the command seems to have seen all uses, although an absent member may have further ones."""
+    broker, peer = cluster.make(2)
+
+    def reachable():
+        return sorted(member["reachable"] for member in broker.http("GET", "/cluster").json()["members"])
+
+    wait_for(lambda: reachable() == [True, True], 30, "the peer")
+    assert "warning" not in move(broker, "shed/a", "shed/b").stdout
+    peer.stop()
+    wait_for(lambda: reachable() == [False, True], 30, "the peer's absence")
+    done = move(broker, "shed/a", "shed/b")
+    assert done.returncode == 0 and f":{peer.port} is unreachable, and may have alarms or boards" in done.stdout
