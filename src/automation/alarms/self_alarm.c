@@ -53,7 +53,7 @@ self_alarm_feed(struct server *s, struct automaton *a)
         struct str subject = rows_topic(&a->rows, row);
         buf_reset(&sought);
         buf_sayf(&sought, "\n%.*s ", STR_ARG(subject));
-        if (!str_holds(buf_str(&lines), buf_str(&sought)))
+        if (!str_holds(buf_str(&lines), buf_str(&sought)) && !troubles_may_be_unlisted(s, subject))
             give_reading(s, a, subject, STR("ok"));
     }
     for (struct str rest = buf_str(&lines), line; text_next_line(&rest, &line);) {

@@ -417,6 +417,22 @@ troubles_list_all(struct server *s, struct buf *lines)
     }
 }
 
+bool
+troubles_may_be_unlisted(struct server *s, struct str subject)
+{
+    struct cluster_view view;
+    char                name[NAME_BYTES];
+    if (!str_starts(subject, STR(BROKERS)))
+        return false;
+    server_cluster(s, &view);
+    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
+        name_member(m, name);
+        if (str_eq(subject, str_of(make_subject(BROKERS, name, "disk").text)))
+            return !m->self && !(m->reachable && m->able);
+    }
+    return false;
+}
+
 void
 troubles_free(struct server *s)
 {

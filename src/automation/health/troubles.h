@@ -22,5 +22,8 @@ void troubles_tick(struct server *s);
 void troubles_free(struct server *s);
 /* Appends the lines of all members.  A subject may occur several times. */
 void troubles_list_all(struct server *s, struct buf *lines);
+/* Returns true if the subject is the disk of a peer that cannot serve.  Such a peer may have raised
+ * the alarm without being able to write its record, so a missing line is no all-clear. */
+bool troubles_may_be_unlisted(struct server *s, struct str subject);
 
 #endif

@@ -165,6 +165,17 @@ forget_lost_brokers(struct announcements *all)
     }
 }
 
+bool
+announcements_have_section(const struct server *s, uint64_t nonce, struct str label)
+{
+    LIST_EACH(node, &s->sections->announcements->others)
+    {
+        if (ANNOUNCEMENT_OF(node)->nonce == nonce)
+            return find_value(ANNOUNCEMENT_OF(node), label).n > 0;
+    }
+    return false;
+}
+
 /* ---- sending ---- */
 
 static void

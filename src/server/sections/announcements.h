@@ -10,8 +10,9 @@
  *     >hook phone       the section's report as JSON, unless this broker only stands by
  *
  * Announcements are frames and not records, so they cost no write, and a broker with a full disk
- * can still send them.  They only inform people: runner.h does not use them.  There is no
- * announcement from a broker that is out of reach or runs release 0.3.0. */
+ * can still send them.  Such a broker also learns from them which peer can take its sections over
+ * (runner.h).  There is no announcement from a broker that is out of reach or runs release 0.3.0.
+ */
 #ifndef SERVER_SECTIONS_ANNOUNCEMENTS_H
 #define SERVER_SECTIONS_ANNOUNCEMENTS_H
 
@@ -31,6 +32,8 @@ void announcements_refresh(struct server *s);
 /* Ignores a frame that is malformed, or is not from a process in reach. */
 void announcements_on_frame(struct server *s, struct str text);
 
+/* Returns whether the process has announced the section "KIND NAME". */
+bool announcements_have_section(const struct server *s, uint64_t nonce, struct str label);
 /* Returns the JSON report of the other broker that runs this section, or an empty text.  The text
  * is valid until the loop goes on. */
 struct str announcements_find_runner(const struct server *s, const struct connector_report *here);

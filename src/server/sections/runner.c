@@ -6,6 +6,7 @@
 #include "core/log/batch.h"
 #include "front/partners.h"
 #include "front/take.h"
+#include "server/sections/announcements.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
 #include "server/services.h"
@@ -95,6 +96,19 @@ sorts_before(const struct cluster_member *a, const struct cluster_member *b)
     return order < 0 || (order == 0 && a->nonce < b->nonce);
 }
 
+/* Chooses an able peer whose announcement has the section, if there is one. */
+static void
+give_way_to_able_peer(struct ballot *ballot, struct str label)
+{
+    for (uint32_t i = 0; i < ballot->view.member_count; i++) {
+        struct cluster_member m;
+        if (find_process(ballot, ballot->view.member[i].nonce, &m) && m.able &&
+            announcements_have_section(ballot->server, m.nonce, label) &&
+            (!ballot->chosen.able || sorts_before(&m, &ballot->chosen)))
+            ballot->chosen = m;
+    }
+}
+
 /* Returns the member that should run the section, or NULL.  The result lies in the ballot. */
 static const struct cluster_member *
 choose_member(struct ballot *ballot, struct str label)
@@ -117,6 +131,8 @@ choose_member(struct ballot *ballot, struct str label)
             best_rank      = rank;
         }
     }
+    if (best && !best->able && !server_partners(ballot->server))
+        give_way_to_able_peer(ballot, label);
     return best;
 }
 

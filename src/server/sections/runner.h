@@ -12,6 +12,9 @@
  * ready and has a working disk comes first, then one that runs the section already, then the lowest
  * address.  A section therefore stays where it is when another broker returns.
  *
+ * A broker with a full disk receives no records, so it misses the candidacy of a peer that has
+ * restarted.  It therefore also gives way to an able peer that has the section in its announcement.
+ *
  * The coordinator withdraws the record of a broker that is out of reach, and that broker writes it
  * again when it learns of this.  A deletion would not do: if a cut outlasts the log, the other side
  * never hears of it (core/types/types_compare.h).  So the record of a process that may still run is

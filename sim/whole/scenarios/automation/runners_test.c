@@ -105,6 +105,26 @@ SCENARIO(a_runner_with_a_full_disk_still_tells_its_state)
     expect_text(shown(B, "remote_connectors.0.state"), "paused");
 }
 
+/* A cannot store the record in which the new process of B lists its sections. */
+SCENARIO(a_full_disk_gives_way_to_a_restarted_peer_that_has_the_section)
+{
+    start_with_hook(2);
+    disk_set_full(A, true);
+    expect_within(PATIENCE_MS, runs_hook(B));
+    stop_broker(B);
+    machine_set_sections(B, "");
+    start_broker(B);
+    world_run_for(15000);
+    expect_text(shown(A, "connectors.0.state"), "paused");
+    reload_with(B, HOOK);
+    expect_text(shown(A, "connectors.0.state"), "standby");
+    disk_set_full(A, false);
+    for (int i = 0; i < 100; i++) {
+        expect_that(runs_hook(B) && !runs_hook(A));
+        world_run_for(200);
+    }
+}
+
 static void
 expect_difference(uint32_t broker, const char *expected)
 {

@@ -92,6 +92,26 @@ SCENARIO(a_peer_reports_a_broker_that_cannot_write)
     expect_text(first_alarm(A), "");
 }
 
+SCENARIO(a_restart_beside_a_full_disk_gives_no_all_clear)
+{
+    start_watched(2);
+    disk_set_full(B, true);
+    world_run_for(MINUTE_MS);
+    for (uint64_t down_ms = 0; down_ms <= 10000; down_ms += 10000) {
+        stop_broker(A);
+        world_run_for(down_ms);
+        start_broker(A);
+        world_run_for(MINUTE_MS);
+        expect_text(member_of(http_begin(B, "GET /cluster", ""), "connectors.0.state"), "standby");
+        expect_that(!strstr(states(A, ""), "off"));
+    }
+    disk_set_full(B, false);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, "/gone"), "on off");
+    expect_that(!strstr(states(A, "/disk"), "off on"));
+    expect_text(first_alarm(A), "");
+}
+
 SCENARIO(a_lone_broker_tells_subscribers_of_its_full_disk)
 {
     start_watched(1);
