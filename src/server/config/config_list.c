@@ -7,6 +7,9 @@
 
 #define HIDDEN "(hidden)"
 
+/* A file may have 1,000 alarms, and publishers wait while a reload writes its lines. */
+enum { LOGGED_ALARM_CHANGES_MAX = 100 };
+
 /* ---- secrets ---- */
 
 /* Appends the scheme, host and port of each URL.  Any other part may be a secret, and a password
@@ -228,6 +231,7 @@ void
 config_list_log_changes(struct config_list *before, struct config_list *after)
 {
     struct side was, now;
+    uint32_t    alarm_changes = 0;
     open_side(&was, before);
     open_side(&now, after);
     while (was.next < was.end || now.next < now.end) {
@@ -236,11 +240,20 @@ config_list_log_changes(struct config_list *before, struct config_list *after)
         const struct config_entry *option = is_old_first ? was.next : now.next;
         take_values(&was, option);
         take_values(&now, option);
-        if (!str_eq(buf_str(&was.value), buf_str(&now.value)))
+        if (str_eq(buf_str(&was.value), buf_str(&now.value)))
+            continue;
+        bool is_counted = str_starts(option->section, STR("[alarm ")) ||
+                          str_starts(option->section, STR("[republish "));
+        if (!is_counted || ++alarm_changes <= LOGGED_ALARM_CHANGES_MAX)
             tracef(TRACE_INFO, "%.*s%s%.*s has changed from %.*s to %.*s", STR_ARG(option->name),
                    option->section.n > 0 ? " of " : "", STR_ARG(option->section),
                    STR_ARG(buf_str(&was.shown)), STR_ARG(buf_str(&now.shown)));
     }
+    if (alarm_changes > LOGGED_ALARM_CHANGES_MAX)
+        tracef(TRACE_INFO,
+               "further changes in alarms and republish sections: %u; 'hearsay config' shows the "
+               "result",
+               alarm_changes - LOGGED_ALARM_CHANGES_MAX);
     buf_fini(&was.value);
     buf_fini(&was.shown);
     buf_fini(&now.value);

@@ -20,7 +20,12 @@
 
 #include <stdio.h>
 
-enum { RETRY_MS = 100 };
+enum {
+    RETRY_MS = 100,
+    /* 1,000 new alarms write 2,000 records, and a publish would wait for the commit of them all. */
+    PORTION_RECORDS = 128,
+    PORTION_MS      = 10,
+};
 
 static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_BROKER]    = SECTION_RECORDS "broker/",
@@ -249,14 +254,18 @@ sections_put(struct server *s, enum section_record_kind kind, uint64_t id, struc
     queue_record(s, r);
 }
 
-bool
-sections_flush(struct server *s)
+/* Returns MORE if records beyond `count_max` are left, or the error with which the log refused one.
+ */
+static enum err
+publish_records(struct server *s, size_t count_max)
 {
     /* Without a disk, core would pass a deferred record on as a live message. */
     if (!server_may_promise(s) || !server_services(s)->can_store(s))
-        return true;
+        return ERR_UNAVAILABLE;
     LIST_EACH(node, &s->sections->unpublished)
     {
+        if (count_max-- == 0)
+            return ERR_MORE;
         struct section_record *r = LIST_OF(node, struct section_record, unpublished);
         char                   headers[RECORD_KEY_BYTES_MAX];
         snprintf(headers, sizeof headers, RECORD_LINE "%s%016llx\n" QOS_0_HEADER,
@@ -268,7 +277,7 @@ sections_flush(struct server *s)
                                           .is_deferred = !r->is_urgent};
         enum err                  e    = server_publish_own(s, &args);
         if (e != ERR_OK)
-            return e != ERR_BUSY;
+            return e;
         /* The record will get a later stamp than every record that this broker has seen. */
         r->lamport   = server_broker(s) ? broker_clock(server_broker(s)) : server_stamp(s);
         r->stream    = UINT64_MAX;
@@ -277,7 +286,25 @@ sections_flush(struct server *s)
         list_remove(node);
         list_move_back(&s->sections->unanswered, &r->unanswered);
     }
-    return true;
+    return ERR_OK;
+}
+
+bool
+sections_flush(struct server *s)
+{
+    return publish_records(s, SIZE_MAX) != ERR_BUSY;
+}
+
+void
+sections_flush_portion(struct server *s)
+{
+    struct sections *all = s->sections;
+    if (mono_reached(server_now(s), all->portion_at)) {
+        if (publish_records(s, PORTION_RECORDS) != ERR_MORE)
+            return;
+        all->portion_at = mono_after(server_now(s), PORTION_MS);
+    }
+    server_timer(s, &all->retry, all->portion_at);
 }
 
 static void
@@ -297,11 +324,9 @@ on_retry(void *ctx)
             list_remove(node);
         }
     }
-    bool is_waiting =
-        !list_is_empty(&s->sections->unanswered) || !list_is_empty(&s->sections->unpublished);
-    sections_flush(s);
-    if (is_waiting)
+    if (!list_is_empty(&s->sections->unanswered) || !list_is_empty(&s->sections->unpublished))
         server_timer(s, &s->sections->retry, mono_after(server_now(s), RETRY_MS));
+    sections_flush_portion(s);
 }
 
 /* ---- the cluster's id ---- */

@@ -81,6 +81,7 @@ struct sections {
      */
     struct list           damaged;
     struct loop_timer     retry, election;
+    struct mono           portion_at; /* the end of the pause after a full portion of records */
     struct lifecycle_hook hook;
     /* Counts the SECTION_BROKER records from other brokers.  Another broker writes such a record
      * after anything that it publishes about a section that runs here. */
@@ -125,5 +126,7 @@ void sections_put(struct server *s, enum section_record_kind kind, uint64_t id, 
 /* Publishes the records that were set, without waiting for the next turn.  Returns false if the log
  * is busy. */
 bool sections_flush(struct server *s);
+/* Does the same for a few records.  Many are published in portions, with pauses for clients. */
+void sections_flush_portion(struct server *s);
 
 #endif

@@ -122,6 +122,13 @@ def test_a_harmless_removal_takes_effect_and_the_log_names_each_change(cluster):
     assert all(line in broker.stderr() for line in changes) and "-secret" not in broker.stderr()
 
 
+def test_the_changes_of_many_alarms_are_counted_and_hide_no_other_change(cluster):
+    alarms = "".join(f'[alarm "a{i}"]\ntopic = t\nsilent = 1h\n' for i in range(60))
+    said = reload(start(cluster, GUARD), GUARD + alarms + RULES).stdout
+    assert said.count(" of [alarm ") == 100 and 'retention of [topic "#"] has changed' in said
+    assert "further changes in alarms and republish sections: 20" in said
+
+
 def test_config_prints_the_sources_and_no_secret(cluster):
     broker = start(cluster, 'retention = 2y\n[hook "h"]\ntopic = t\nurl = http://me:secret@127.0.0.1:9\n',
                    env={"HEARSAY_DISK_RESERVE": "1M", "HEARSAY_NATS_PASSWORD": "secret"})
