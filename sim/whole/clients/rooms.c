@@ -200,10 +200,13 @@ rooms_await_hearing(struct caller *c)
 #define STATES_WITHOUT_READING                                                                     \
     TABLES "SELECT topic || ' is on without a reading' FROM state WHERE state = 'on' AND "         \
            "substr(topic, -6) NOT IN (SELECT topic FROM reading)"
+/* A probe with a stuck clock stays at "no-data", but its state also tells if the condition holds.
+ */
 #define REPEATED_STATES                                                                            \
     TABLES "SELECT topic || ' repeats ' || body FROM (SELECT *, "                                  \
            "lag(state, 1, 'off') OVER (PARTITION BY topic ORDER BY lamport) AS before FROM ("      \
-           "SELECT *, ifnull(body ->> 'reason', body ->> 'state') AS state FROM message "          \
+           "SELECT *, ifnull(body ->> 'reason', body ->> 'state') || "                             \
+           "iif(instr(headers, 'alarm-holds: 1'), ' and holds', '') AS state FROM message "        \
            "WHERE topic LIKE '$alarms/%/room/%' AND topic NOT LIKE '%/room/0')) "                  \
            "WHERE state = before"
 #define UNNOTICED_PROBES(is_alive)                                                                 \
