@@ -27,6 +27,7 @@
 #include "codec/json.h"
 #include "core/topics/alarm_topic.h"
 #include "core/types/types_text.h"
+#include "automation/alarms/alarm_fields.h"
 #include "automation/alarms/alarm_state.h"
 #include "front/render.h"
 #include "automation/alarms/freshness.h"
@@ -260,8 +261,8 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
              (unsigned long long)r->cause.lamport);
     const struct freshness *fresh = freshness_find(a, topic);
     if (fresh)
-        buf_sayf(&a->headers, FRESH_HEADER "%llu\n%s",
-                 (unsigned long long)fresh->last.fresh_lamport,
+        buf_sayf(&a->headers, FRESH_HEADER "%llu\n" FIELDS_HEADER "%u\n%s",
+                 (unsigned long long)fresh->last.fresh_lamport, a->fields_hash,
                  fresh->phase == FRESHNESS_MISSING && r->wish == WISH_ON ? HOLDS_HEADER : "");
     /* A deletion finds a state by its cause, which a sensor that has only failed would lack. */
     struct mark mark = fresh && r->cause.lamport == 0
@@ -877,6 +878,7 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     for (; a->rules.count < o.topic.count; a->rules.count++)
         a->rule[a->rules.count].from = str_of(o.topic.at[a->rules.count]);
     a->condition         = alarm->when;
+    a->fields_hash       = alarm->when ? alarm_fields_hash(str_of(o.when)) : 0;
     a->silent_ms         = o.silent_ms;
     alarm->for_ms        = o.for_ms;
     alarm->repeat_ms     = o.repeat_ms;

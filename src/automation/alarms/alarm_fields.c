@@ -1,5 +1,7 @@
 #include "automation/alarms/alarm_fields.h"
 
+#include "base/hash.h"
+#include "base/map.h"
 #include "front/render.h"
 #include "server/config/config_sections.h"
 #include "automation/expressions/expression_form.h"
@@ -48,4 +50,25 @@ server_render_alarm_fields(const struct server *s, struct str alarm, struct buf 
     else if (!when && field && *field->value != '\0')
         render_text(out, str_of(field->value));
     render(out, STR("]"));
+}
+
+uint32_t
+alarm_fields_hash(struct str condition)
+{
+    struct map seen = {0};
+    uint64_t   sum  = 0;
+    for (struct str token; (token = expression_form_token(&condition)).n > 0;) {
+        if ((is_word(token, "value") || is_word(token, "text")) &&
+            str_eq(expression_form_token(&condition), STR("(")))
+            token = expression_form_token(&condition);
+        else if (!is_word(token, "body"))
+            continue;
+        uint64_t hash = hash64(token);
+        if (!map_get(&seen, hash)) {
+            map_add(&seen, hash, &seen);
+            sum += hash;
+        }
+    }
+    map_fini(&seen);
+    return (uint32_t)sum | 1;
 }

@@ -13,5 +13,8 @@ struct server;
  * text().  The list is empty if this broker lacks the alarm's section, or if the alarm may depend
  * on any part of a message. */
 void server_render_alarm_fields(const struct server *s, struct str alarm, struct buf *out);
+/* Returns a hash of the fields that a condition reads, in any order and however often.  It is never
+ * 0. */
+uint32_t alarm_fields_hash(struct str condition);
 
 #endif

@@ -39,6 +39,7 @@ struct automation {
     struct map            by_id;      /* of struct listing */
     struct list           foreign;    /* the listings that have a record, but no section here */
     struct list           scanners;   /* see struct task_owner */
+    struct list           searchers;  /* likewise */
     struct loop_timer     timer;
     struct lifecycle_hook hook;
     struct hearing        hearing;
@@ -234,7 +235,8 @@ write_record(struct section *x, bool is_urgent)
     if (automaton_silence_ms(a) > 0 && x->task)
         uptime_write(task_uptime(x->task), &body);
     if (!x->task)
-        notes_read(&a->notes, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(a))));
+        notes_read(&a->notes, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(a))),
+                   a->fields_hash);
     else if (a->kind == &alarm_kind)
         alarm_update_notes(a);
     notes_write(&a->notes, &body);
@@ -264,7 +266,7 @@ fix_beginnings(void *ctx)
         position_load(&position, s, automaton_as_owner(x->automaton));
         position_fini(&position);
     }
-    sections_flush(s);
+    sections_flush_portion(s);
 }
 
 /* ---- one section ---- */
@@ -284,9 +286,14 @@ start_task(struct section *x)
     struct automation *all = x->server->automation;
     struct str record = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
     uptime_read(&uptime, record);
-    notes_read(&x->automaton->notes, record);
-    const struct task_owner owner = {x->automaton,   &all->hearing, &all->by_session,
-                                     &all->scanners, save_notes,    x};
+    notes_read(&x->automaton->notes, record, x->automaton->fields_hash);
+    const struct task_owner owner = {x->automaton,
+                                     &all->hearing,
+                                     &all->by_session,
+                                     &all->scanners,
+                                     &all->searchers,
+                                     save_notes,
+                                     x};
     x->task                       = task_start(x->server, owner, &uptime);
     x->save_at                    = server_now(x->server);
 }
@@ -541,6 +548,7 @@ automation_open(struct server *s)
     list_init(&all->sections);
     list_init(&all->foreign);
     list_init(&all->scanners);
+    list_init(&all->searchers);
     all->complete_since = MONO_NEVER;
     all->timer          = (struct loop_timer){.fire = on_tick, .ctx = s};
     all->hook           = (struct lifecycle_hook){.ctx             = s,

@@ -98,7 +98,7 @@ automaton_free(struct automaton *a)
     a->kind->free_options(a);
     mem_free(a->join);
     other_fields_fini(&a->others);
-    notes_read(&a->notes, STR(""));
+    notes_read(&a->notes, STR(""), 0);
     config_section_drop(a->section);
     blob_drop(a->inputs);
     blob_drop(a->outputs);

@@ -89,8 +89,9 @@ struct automaton {
     struct filters              *devices;               /* the lines `device`, or NULL */
     uint64_t                     silent_ms, no_data_ms; /* at most one is set */
     struct other_fields          others;
-    struct join                 *join;      /* NULL without other fields */
-    struct expression           *condition; /* borrowed: the `when` of an alarm, or NULL */
+    struct join                 *join;        /* NULL without other fields */
+    struct expression           *condition;   /* borrowed: the `when` of an alarm, or NULL */
+    uint32_t                     fields_hash; /* alarm_fields_hash() of `condition`, or 0 */
 
     /* The caller sets these. */
     enum err (*publish)(void *ctx, const struct publish_args *args);

@@ -56,12 +56,19 @@ refresh_row(struct automaton *a, struct freshness *f, uint64_t lamport, struct w
 }
 
 static void
-save_note(struct automaton *a, const struct freshness *f)
+save_note(struct automaton *a, struct str topic, struct note last)
 {
-    automaton_note(a, f->last.key, f->last.ms, rows_topic(&a->freshness, &f->row));
-    struct note *note = notes_find(&a->notes, f->last.key);
+    automaton_note(a, last.key, last.ms, topic);
+    struct note *note = notes_find(&a->notes, last.key);
+    last.fields_hash  = a->fields_hash;
     if (note)
-        *note = f->last;
+        *note = last;
+}
+
+void
+freshness_note_topic(struct automaton *a, struct str topic, struct wall time)
+{
+    save_note(a, topic, (struct note){.key = note_key(topic), .ms = time.ms});
 }
 
 /* ---- messages ---- */
@@ -95,6 +102,12 @@ is_sign_of_life(const struct automaton *a, const struct entry *e)
     return !fields_is_placeholder(state.text) && !str_eq_nocase(state.text, STR("offline"));
 }
 
+bool
+freshness_shows_field(const struct expression_result *verdict)
+{
+    return expression_has_value(verdict) || verdict->has_field || verdict->has_placeholder;
+}
+
 /* A filter may match topics that never have the field, and these are not watched. */
 struct freshness *
 freshness_take(struct automaton *a, const struct entry *e, bool is_watched)
@@ -102,7 +115,7 @@ freshness_take(struct automaton *a, const struct entry *e, bool is_watched)
     const struct expression_result *v = &a->verdict;
     bool is_alive = is_sign_of_life(a, e), is_clearing = is_watched && automaton_is_clearing(e);
     bool has_value = is_watched && expression_has_value(v);
-    bool has_field = is_watched && (has_value || v->has_field || v->has_placeholder);
+    bool has_field = is_watched && freshness_shows_field(v);
     if ((!is_watched && !is_alive) || str_starts(e->topic, STR("$SYS/")))
         return NULL;
     struct freshness *f = obtain_row(a, is_watched ? e->topic : a->rule[0].from,
@@ -140,7 +153,7 @@ freshness_take(struct automaton *a, const struct entry *e, bool is_watched)
     /* A start sees only the newest message, which may now hide the last fresh value. */
     if (a->no_data_ms > 0 && e->lamport > f->last.fresh_lamport &&
         !notes_find(&a->notes, f->last.key))
-        save_note(a, f);
+        save_note(a, rows_topic(&a->freshness, &f->row), f->last);
     return was_missing && f->phase != FRESHNESS_MISSING ? f : NULL;
 }
 
@@ -148,9 +161,13 @@ void
 freshness_recall(struct automaton *a, struct str topic, const struct entry *state,
                  struct wall missing_since)
 {
-    uint64_t lamport;
-    if (a->no_data_ms == 0 || !bridge_rules_match(&a->rules, topic) ||
-        !str_to_u64(automaton_header(state, FRESH_HEADER), &lamport))
+    const struct bridge_rule *rule = bridge_rules_match(&a->rules, topic);
+    uint64_t                  lamport, fields_hash;
+    if (a->no_data_ms == 0 || !rule || !str_to_u64(automaton_header(state, FRESH_HEADER), &lamport))
+        return;
+    /* A topic that is named in full stays missing until the new field has a value. */
+    if (str_to_u64(automaton_header(state, FIELDS_HEADER), &fields_hash) &&
+        fields_hash != a->fields_hash && (missing_since.ms == 0 || !filter_is_literal(rule->from)))
         return;
     struct freshness *f = obtain_row(a, topic, true, state->wall);
     if (f && lamport > f->last.fresh_lamport)
@@ -213,7 +230,7 @@ freshness_update_notes(struct automaton *a)
         if (a->no_data_ms == 0 && f->newest_lamport <= f->last.fresh_lamport && !has_failed(f))
             notes_drop(&a->notes, f->last.key);
         else if (a->notes.by_key.count < NOTES_MAX / 2 || notes_find(&a->notes, f->last.key))
-            save_note(a, f);
+            save_note(a, rows_topic(&a->freshness, &f->row), f->last);
 }
 
 static bool

@@ -11,13 +11,17 @@
  *
  *     The highest Lamport time counts, and only a higher one ends a topic's being missing.
  *
- * So the order of arrival does not matter, and two runners agree after a partition. */
+ * So the order of arrival does not matter, and two runners agree after a partition.
+ *
+ * Notes and states also name the fields that the condition reads.  Otherwise, an alarm that is
+ * changed from the temperature to the humidity would blame every thermometer. */
 #ifndef AUTOMATION_ALARMS_FRESHNESS_H
 #define AUTOMATION_ALARMS_FRESHNESS_H
 
 #include "automation/alarms/automaton.h"
 
 #define FRESH_HEADER "alarm-fresh: "
+#define FIELDS_HEADER "alarm-fields: "
 
 enum freshness_phase {
     FRESHNESS_UNWATCHED, /* the topic has been cleared */
@@ -48,6 +52,11 @@ struct freshness *freshness_take(struct automaton *a, const struct entry *e, boo
 /* Takes the newest state of a topic.  `missing_since` is 0 unless its reason is "no-data". */
 void freshness_recall(struct automaton *a, struct str topic, const struct entry *state,
                       struct wall missing_since);
+/* Returns true if the condition's result shows that the message has the field, even without a
+ * value. */
+bool freshness_shows_field(const struct expression_result *verdict);
+/* Notes that a topic without a row last had the field at `time`.  The next survey adds the row. */
+void freshness_note_topic(struct automaton *a, struct str topic, struct wall time);
 /* Sets the timers at the end of a start.  The caller sorts them. */
 void freshness_begin(struct automaton *a, const struct uptime *uptime);
 /* Returns NULL unless the alarm has `no-data` and watches the topic. */

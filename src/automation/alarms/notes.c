@@ -5,6 +5,7 @@
 #include "base/text.h"
 
 #define PREFIX "note "
+#define SEARCHED_PREFIX "searched "
 
 struct note *
 notes_find(const struct notes *all, uint64_t key)
@@ -54,7 +55,7 @@ take_number(struct str *words)
 }
 
 void
-notes_read(struct notes *all, struct str lines)
+notes_read(struct notes *all, struct str lines, uint32_t fields_hash)
 {
     size_t   at = 0;
     uint64_t key;
@@ -62,7 +63,12 @@ notes_read(struct notes *all, struct str lines)
         mem_free(note);
     map_fini(&all->by_key);
     map_init(&all->by_key);
+    uint64_t searched    = 0;
+    bool     has_dropped = false;
     for (struct str line; text_next_line(&lines, &line);) {
+        struct str hash = str_cut(line, strlen(SEARCHED_PREFIX), line.n);
+        if (str_starts(line, STR(SEARCHED_PREFIX)))
+            searched = take_number(&hash);
         struct str words = str_cut(line, strlen(PREFIX) + DIGITS_HEX64 + 1, line.n);
         uint64_t   ms    = take_number(&words);
         if (!str_starts(line, STR(PREFIX)) || ms == 0 || ms > INT64_MAX ||
@@ -73,7 +79,13 @@ notes_read(struct notes *all, struct str lines)
         note->value_lamport  = take_number(&words);
         note->own_ms         = take_number(&words);
         note->failed_lamport = take_number(&words);
+        note->fields_hash    = take_number(&words);
+        if (note->fields_hash != 0 && note->fields_hash != fields_hash) {
+            notes_drop(all, key);
+            has_dropped = true;
+        }
     }
+    all->searched    = has_dropped ? 0 : searched;
     all->has_changed = false;
 }
 
@@ -83,11 +95,14 @@ notes_write(struct notes *all, struct buf *lines)
     size_t at = 0;
     for (const struct note *note; (note = map_next(&all->by_key, &at));) {
         buf_sayf(lines, PREFIX "%016llx %lld", (unsigned long long)note->key, (long long)note->ms);
-        if (note->fresh_lamport != 0 || note->failed_lamport != 0)
-            buf_sayf(lines, " %llu %llu %llu %llu", (unsigned long long)note->fresh_lamport,
+        if (note->fields_hash != 0)
+            buf_sayf(lines, " %llu %llu %llu %llu %llu", (unsigned long long)note->fresh_lamport,
                      (unsigned long long)note->value_lamport, (unsigned long long)note->own_ms,
-                     (unsigned long long)note->failed_lamport);
+                     (unsigned long long)note->failed_lamport,
+                     (unsigned long long)note->fields_hash);
         buf_sayf(lines, "\n");
     }
+    if (all->searched != 0)
+        buf_sayf(lines, SEARCHED_PREFIX "%llu\n", (unsigned long long)all->searched);
     all->has_changed = false;
 }

@@ -19,12 +19,14 @@ struct note {
     uint64_t fresh_lamport;         /* of the last fresh value, or of a later sign of life */
     uint64_t value_lamport, own_ms; /* of the last fresh value */
     uint64_t failed_lamport;        /* of the last placeholder, such as "nan" */
+    uint64_t fields_hash;           /* of the condition that has had these values */
 };
 
 /* A zeroed struct has none. */
 struct notes {
     struct map by_key;
     bool       has_changed; /* since notes_write() */
+    uint64_t   searched;    /* the line "searched HASH" names the last complete search (search.h) */
 };
 
 /* These return NULL and 0 if there is no such note. */
@@ -34,8 +36,9 @@ int64_t      notes_get(const struct notes *all, uint64_t key);
 bool notes_set(struct notes *all, uint64_t key, int64_t ms);
 /* Removes a note that may stay in the record until that is written for another reason. */
 void notes_drop(struct notes *all, uint64_t key);
-/* Replaces all notes by those among the lines.  Without lines, it frees all memory. */
-void notes_read(struct notes *all, struct str lines);
+/* Replaces all notes by those among the lines, except for those about other fields.  Without lines,
+ * it frees all memory. */
+void notes_read(struct notes *all, struct str lines, uint32_t fields_hash);
 void notes_write(struct notes *all, struct buf *lines);
 
 #endif

@@ -13,6 +13,7 @@
 #include "automation/alarms/blindness.h"
 #include "automation/alarms/join.h"
 #include "automation/alarms/mutes.h"
+#include "automation/alarms/search.h"
 #include "automation/alarms/self_alarm.h"
 #include "server/core_access.h"
 #include "server/sections/start.h"
@@ -80,6 +81,10 @@ struct section_task {
     uint64_t      free_lsn, next_free_lsn;
     struct vector announced;
     struct mono   announced_until;
+
+    struct search *search;      /* may be NULL */
+    struct list    search_turn; /* in owner.searchers */
+    uint64_t       search_reader;
 
     uint64_t sent_count, saved_sent_count, removed_count;
 };
@@ -432,6 +437,19 @@ take_entry(struct section_task *t, struct entry *e)
                                                                                 : OCCASION_ARRIVAL);
 }
 
+/* Takes the result of the last pull in this call.  Returns true at the end of the log. */
+static bool
+pause_reader(struct server *s, uint64_t reader, enum err err)
+{
+    if (err == ERR_OK)
+        s->engine->stall(s, reader);
+    if (err == ERR_BUSY) { /* the engine starts the read in its next turn */
+        s->dirty = true;
+        loop_touch(s->loop);
+    }
+    return err == ERR_MORE;
+}
+
 /* Returns true at the end of the log. */
 static bool
 read_log(struct section_task *t, uint32_t *steps)
@@ -448,13 +466,71 @@ read_log(struct section_task *t, uint32_t *steps)
             break;
         take_entry(t, &e);
     }
-    if (err == ERR_OK)
-        s->engine->stall(s, t->reader);
-    if (err == ERR_BUSY) { /* the engine starts the read in its next turn */
-        s->dirty = true;
-        loop_touch(s->loop);
+    return pause_reader(s, t->reader, err);
+}
+
+/* ---- the search for dead probes ---- */
+
+/* A search would miss the part of the log that has yet to arrive from the peers. */
+static void
+begin_search(struct section_task *t)
+{
+    if (t->search || server_past(t->server).phase != PAST_NONE)
+        return;
+    t->search = search_new(t->automaton);
+    if (t->search)
+        list_push_back(t->owner.searchers, &t->search_turn);
+}
+
+static void
+end_search(struct section_task *t)
+{
+    if (t->search_reader != 0) {
+        map_remove(t->owner.by_session, t->search_reader, t);
+        t->server->engine->unsubscribe(t->server, t->search_reader);
     }
-    return err == ERR_MORE;
+    search_free(t->search);
+    t->search        = NULL;
+    t->search_reader = 0;
+    list_remove(&t->search_turn);
+    if (!list_is_empty(t->owner.searchers))
+        wake(LIST_OF(t->owner.searchers->next, struct section_task, search_turn), 0);
+}
+
+static bool
+open_search_reader(struct section_task *t)
+{
+    const struct filters    *filters = t->automaton->surveyed;
+    const struct own_session wanted  = {.args = {.filter       = filters->at,
+                                                 .filter_count = filters->count,
+                                                 .from         = FROM_EARLIEST,
+                                                 .is_early     = true},
+                                        .ref  = TASK_SESSION_REF};
+    t->search_reader                 = server_services(t->server)->open_session(t->server, &wanted);
+    if (t->search_reader != 0)
+        map_add(t->owner.by_session, t->search_reader, t);
+    return t->search_reader != 0;
+}
+
+static void
+continue_search(struct section_task *t, uint32_t *steps)
+{
+    struct server *s   = t->server;
+    enum err       err = ERR_OK;
+    struct entry   e;
+    if (t->owner.searchers->next != &t->search_turn ||
+        (t->search_reader == 0 && !open_search_reader(t)))
+        return;
+    while (may_step(t, steps) && (err = s->engine->pull(s, t->search_reader, &e)) == ERR_OK)
+        if (e.gap_to == 0)
+            search_take(t->search, &e);
+    if (!pause_reader(s, t->search_reader, err))
+        return;
+    if (search_finish(t->search, server_deletions(s))) {
+        begin_recalling(t);
+        wake(t, 0);
+    }
+    end_search(t);
 }
 
 /* ---- phases ---- */
@@ -521,6 +597,7 @@ begin_waiting(struct section_task *t)
         t->server->engine->unsubscribe(t->server, t->reader);
     }
     end_scan(t);
+    end_search(t);
     automaton_forget(t->automaton, NULL);
     t->reader = t->free_lsn = t->next_free_lsn = t->loss_count = 0;
     t->checkpoint.is_taken = t->is_at_end = false;
@@ -656,6 +733,7 @@ advance(struct section_task *t)
         wake(t, 0);
     } else if (t->is_at_end) {
         fire_timers(t, &steps);
+        continue_search(t, &steps);
     }
 }
 
@@ -687,6 +765,8 @@ task_work(struct section_task *t)
     /* A position can arrive ahead of the log.  Only a scan finds the states that it skips. */
     if (is_tick && t->phase == PHASE_RUNNING && drop_arrived_marks(t))
         begin_recalling(t);
+    if (is_tick && t->phase == PHASE_RUNNING)
+        begin_search(t);
     advance(t);
     if (is_tick && t->is_at_end && t->automaton->kind == &alarm_kind) {
         self_alarm_feed(s, t->automaton);
@@ -719,6 +799,7 @@ task_start(struct server *s, struct task_owner owner, const struct uptime *uptim
     a->ctx       = t;
     a->origin    = server_origin(s);
     list_init(&t->turn);
+    list_init(&t->search_turn);
     server_add_announced(s, &t->announced);
     enter(t, PHASE_WAITING);
     wake(t, 0);

@@ -30,6 +30,8 @@ struct task_owner {
     struct map *by_session;
     /* All tasks that need a piece of a scan, in the order of their turns. */
     struct list *scanners;
+    /* All tasks that have a search (search.h).  Only the first one reads the log for it. */
+    struct list *searchers;
     /* Called before the position is saved.  A start cannot read the messages before the position,
      * so the saved notes must never be older than the saved position. */
     void (*save_notes)(void *ctx);

@@ -288,6 +288,71 @@ SCENARIO(the_option_finds_a_probe_that_died_before_it_was_added)
     expect_text(states(), "no-data");
 }
 
+static const char *
+missing_topics(void)
+{
+    return query(A, "SELECT substr(topic, 11) FROM retained WHERE topic GLOB '$alarms/a/*' AND "
+                    "CAST(body AS TEXT) ->> 'reason' = 'no-data' ORDER BY topic");
+}
+
+/* Room 2 never had the field, room 3 was retired, and room 4 was deleted. */
+SCENARIO(a_new_wildcard_finds_a_probe_that_already_omits_its_field)
+{
+    start_with_alarm(1, "topic = other\nwhen = value('t') > 30");
+    report("room/1", HOT, 2);
+    report("room/3", COLD, 2);
+    report("room/3\nHearsay-Retain: 1", "", 2);
+    report("room/4", COLD, 2);
+    expect_http(200, A, "DELETE /topics/room/4", "");
+    for (int room = 1; room <= 4; room++)
+        report(text_of("room/%d", room), BATTERY, 2);
+    restart();
+    change_alarm(WATCHFUL);
+    pass_seconds(24);
+    expect_text(missing_topics(), "room/1");
+    restart();
+    report("room/1", COLD, 24);
+    expect_text(states(), "no-data off");
+}
+
+SCENARIO(another_field_has_other_probes_but_another_bound_has_not)
+{
+    start_with_alarm(1, WATCHFUL);
+    report("room/1", COLD, 2);
+    report("room/2", "{\"h\":50}", 2);
+    report("room/1", BATTERY, 2);
+    report("room/2", BATTERY, 20);
+    change_alarm("topic = room/+\nwhen = value('t') > 40 OR value('t') < 0\nno-data = 20s");
+    pass_seconds(24);
+    expect_text(states(), "no-data");
+    change_alarm("topic = room/+\nwhen = value('h') > 80\nno-data = 20s");
+    pass_seconds(24);
+    expect_text(missing_topics(), "room/2");
+    restart();
+    pass_seconds(24);
+    expect_text(states(), "no-data off no-data");
+}
+
+/* The alarms take turns to search, and each reload removes the one whose turn is first. */
+SCENARIO(searches_go_on_when_other_alarms_are_removed)
+{
+    start_with_alarm(1, "topic = other\nwhen = value('t') > 30");
+    report("room/1", COLD, 2);
+    report("room/1", BATTERY, 2);
+    restart();
+    disk_set_slow(A, 200, 0);
+    for (int first = 0; first < 20; first++) {
+        const char *sections = "";
+        for (int i = first; i < first + 5; i++)
+            sections = text_of("%s[alarm b%d]\n" WATCHFUL, sections, i);
+        machine_set_sections(A, sections);
+        machine_reload(A);
+        world_run_for(20 * (uint64_t)first + 1);
+    }
+    pass_seconds(30);
+    expect_text(query(A, "SELECT count(*) FROM retained WHERE topic GLOB '$alarms/b*'"), "5");
+}
+
 SCENARIO(a_stuck_clock_hides_no_breach)
 {
     start_with_alarm(1, WATCHFUL "for = 3s\nmessage = Too warm.");
