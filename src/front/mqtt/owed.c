@@ -157,6 +157,13 @@ mqtt_owed_on_resume(struct mqtt_session *s, uint64_t lsn)
         begin_debt(s)->scope = OWED_ALL;
 }
 
+void
+mqtt_owed_on_repeat(struct mqtt_session *s)
+{
+    if (begin_debt(s)->scope == OWED_LISTED)
+        s->owed->scope = OWED_REPEATING;
+}
+
 bool
 mqtt_owed_has_debt(const struct mqtt_session *s)
 {

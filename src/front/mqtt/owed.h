@@ -85,6 +85,8 @@ void mqtt_owed_on_gap(struct mqtt_session *s, const struct entry *gap, uint64_t 
 /* Returns true if the current pass has to send this value, because retention has removed it. */
 bool mqtt_owed_is_removed(const struct mqtt_session *s, const struct entry *e);
 void mqtt_owed_forget_removed(struct mqtt_owed *owed);
+/* Call this when all retained messages are repeated.  An image knows of a repeat only as a debt. */
+void mqtt_owed_on_repeat(struct mqtt_session *s);
 /* Returns true if an image of the session needs SESSION_OWES_WINNERS. */
 bool mqtt_owed_has_debt(const struct mqtt_session *s);
 /* Call this with the flags of each image that becomes part of the session. */

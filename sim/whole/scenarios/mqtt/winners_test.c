@@ -215,11 +215,9 @@ SCENARIO(a_supplied_clearing_outlasts_a_repeat)
     accepts(a, "topic=t payload=");
 }
 
-/* Broken if the client keeps a cleared value that the other side has repeated to it. */
-SCENARIO(a_session_that_was_on_both_sides_gets_the_clearing_again)
+static void
+clear_and_visit_both_sides(struct actor *a)
 {
-    start_cluster(2);
-    struct actor *a = watch_at(B, "cache", "filter=t qos=1");
     world_run_for(15000);
     expect_http(201, A, RETAIN, "old");
     world_run_for(50);
@@ -232,8 +230,32 @@ SCENARIO(a_session_that_was_on_both_sides_gets_the_clearing_again)
     }
     world_run_for(2000);
     expect_text(payloads(a), "old  old");
+}
+
+/* Broken if the client keeps a cleared value that the other side has repeated to it. */
+SCENARIO(a_session_that_was_on_both_sides_gets_the_clearing_again)
+{
+    start_cluster(2);
+    struct actor *a = watch_at(B, "cache", "filter=t qos=1");
+    clear_and_visit_both_sides(a);
     heal();
     expect_within(PATIENCE_MS, is_text(payloads(a), "old  old "));
+}
+
+/* Broken if that repeat loses its clearings when the session moves before the client has them. */
+SCENARIO(a_repeat_keeps_its_clearings_across_a_move)
+{
+    start_cluster(2);
+    struct actor *a = connects(B, "client=cache expiry=3600 receive_maximum=1");
+    subscribes(a, "filter=# qos=1");
+    acknowledges(a, true);
+    clear_and_visit_both_sides(a);
+    acknowledges(a, false);
+    expect_http(201, B, "POST /topics/other", "z");
+    receives(a, "PUBLISH payload=z");
+    heal();
+    world_run_for(15000);
+    expect_clearing_at(a, A);
 }
 
 /* Broken if a slow client of a broker that was behind gets an old clearing after the value. */

@@ -223,10 +223,10 @@ request_retained(struct mqtt_session *s, struct str filter)
 {
     for (uint32_t i = 0; filter.n == 0 && i < s->subscriptions.count; i++)
         if (!s->subscriptions.at[i]->refuses_retained)
-            mqtt_retained_request(s, s->subscriptions.at[i], server_lsn(s->server));
+            mqtt_retained_resume(s, s->subscriptions.at[i], server_lsn(s->server));
     struct subscription *w = subscriptions_find(&s->subscriptions, filter);
     if (w)
-        mqtt_retained_request(s, w, server_lsn(s->server));
+        mqtt_retained_resume(s, w, server_lsn(s->server));
 }
 
 /* The messages of the image's receipts may have died with their broker, so the receipts count only

@@ -75,7 +75,7 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
     if (mqtt_install_table(s, filter) != &s->subscriptions)
         mqtt_share_rejoin(s, filter);
     else if (image.flags & FILTER_WANTS_RETAINED && s->resends_retained)
-        mqtt_retained_request(s, w, w->lsn > s->lsn ? w->lsn : s->lsn);
+        mqtt_retained_resume(s, w, w->lsn > s->lsn ? w->lsn : s->lsn);
 }
 
 void

@@ -115,6 +115,15 @@ mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
 }
 
 void
+mqtt_retained_resume(struct mqtt_session *s, struct subscription *subscription, uint64_t upto)
+{
+    bool was_repeat = s->is_forked && s->owed && s->owed->scope == OWED_ALL;
+    /* A debt waits while the client is ahead, which a new subscription must not do. */
+    if (!was_repeat || mqtt_owed_is_client_ahead(s))
+        mqtt_retained_request(s, subscription, upto);
+}
+
+void
 mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
 {
     const struct mqtt_conn *m        = mqtt_conn_of(s);
@@ -127,6 +136,7 @@ mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
             vector_reset(&s->retained->settled);
     }
     s->retained->is_repeat = true;
+    mqtt_owed_on_repeat(s);
     if (position == 0 || s->resumes_by_vector)
         position = server_lsn(s->server);
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {

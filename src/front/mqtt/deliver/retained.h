@@ -33,6 +33,9 @@ struct retained_sender;
  * which cancels its remaining retained messages. */
 void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
                            uint64_t upto);
+/* Does the same for a pass that an image lists as unfinished, unless that pass was a repeat.  The
+ * image names a repeat as a debt (owed.h), which also brings the clearings. */
+void mqtt_retained_resume(struct mqtt_session *s, struct subscription *subscription, uint64_t upto);
 
 /* Schedules the retained messages once more, for a client that may have got older messages after
  * them (control/rival.h).  The client may be offline.  The function leaves out subscriptions with
