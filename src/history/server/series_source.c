@@ -125,16 +125,20 @@ close_read(void *state)
 /* ---- the statistics ---- */
 
 static bool
+needs_slice(const void *state)
+{
+    const struct series_read *r = state;
+    return !r->query || !statistics_query_is_done(r->query);
+}
+
+static void
 start_slice(void *state, struct background_work *work)
 {
     struct series_read *r        = state;
     bool                is_first = !r->query;
     if (is_first)
         r->query = statistics_query_new(r->source);
-    if (statistics_query_is_done(r->query))
-        return false;
     statistician_read(r->server, r->query, is_first, work);
-    return true;
 }
 
 static const struct str imports = {(const uint8_t *)POINTS_TOPIC, sizeof POINTS_TOPIC - 1};
@@ -203,7 +207,7 @@ const struct range_source *
 series_source(bool uses_statistics)
 {
     static const struct range_source log_only = {open_read, set_deletions, .close = close_read};
-    static const struct range_source with_statistics = {open_read,   set_deletions, close_read,
-                                                        start_slice, begin_pass,    end_query};
+    static const struct range_source with_statistics = {
+        open_read, set_deletions, close_read, needs_slice, start_slice, begin_pass, end_query};
     return uses_statistics ? &with_statistics : &log_only;
 }

@@ -28,9 +28,10 @@ struct range_source {
 
     /* ---- for a source with data of its own; otherwise these are all NULL ---- */
 
-    /* On the loop's thread, starts a slice that ends with work->done().  Returns false, and starts
-     * nothing, if no slice is left. */
-    bool (*start_slice)(void *state, struct background_work *work);
+    /* On the loop's thread, returns true if a slice is left. */
+    bool (*needs_slice)(const void *state);
+    /* On the loop's thread, starts that slice, which ends with work->done(). */
+    void (*start_slice)(void *state, struct background_work *work);
     /* On the reader's thread, prepares the walk.  Returns true if a further pass has to follow. */
     bool (*begin_pass)(void *state);
     /* Is called with true after the last pass, on the reader's thread, and returns true to begin

@@ -1,7 +1,7 @@
 /* ranges.c - runs the reads of front/range.h, one step at a time on the reader's thread.
  *
  * Only a few reads run at once, which bounds their memory.  The slices of a source (range_source.h)
- * may take seconds, so its read goes to the end of the queue after each.  Its layer has to bound
+ * may take seconds, so its read goes to the end of the queue between them.  Its layer has to bound
  * the memory of such reads. */
 #include "front/range.h"
 
@@ -289,16 +289,22 @@ begin_walks(struct range_job *job)
     job->walk.low = job->walk.high = job->walk.read.lsn_last + 1;
 }
 
+static bool
+needs_slice(const struct range_job *job)
+{
+    return has_slices(job) && job->range.source->needs_slice(job->source_state);
+}
+
 static void
 submit_step(struct range_job *job)
 {
     struct server *s = job->server;
     job->pauses      = job->phase > PHASE_SLICES && job->commits != s->counters.commits;
     job->commits     = s->counters.commits;
-    if (job->phase <= PHASE_SLICES && has_slices(job)) {
+    if (job->phase <= PHASE_SLICES && needs_slice(job)) {
         job->phase = PHASE_SLICES;
-        if (job->range.source->start_slice(job->source_state, &job->work))
-            return;
+        job->range.source->start_slice(job->source_state, &job->work);
+        return;
     }
     if (job->phase <= PHASE_SLICES)
         begin_walks(job);
@@ -409,7 +415,7 @@ on_step_done(struct background_work *w)
     }
     if (!c || job->result.err != ERR_OK || job->phase == PHASE_DONE) {
         end_job(job, c);
-    } else if (job->phase == PHASE_SLICES && s->embedded->ranges.first) {
+    } else if (job->phase == PHASE_SLICES && needs_slice(job) && s->embedded->ranges.first) {
         enqueue_job(&s->embedded->ranges, job, false);
     } else {
         submit_step(job);
