@@ -11,7 +11,7 @@ import sqlite3
 import pytest
 
 from support import groups
-from support.cluster import Http, JsonSocket, free_ports, hearsay, wait_for
+from support.cluster import Http, JsonSocket, free_ports, hearsay, pause, wait_for
 from support.disk import MiB, Shim, runs_as_root
 from support.load import Worker
 from support.reloading import config_file, reload
@@ -363,8 +363,16 @@ def test_full_twice_under_load_with_kill_9(cluster, small):
 @pytest.fixture
 def failing(cluster):
     """Two brokers; the first has a disk that fails when told."""
-    shim = Shim(cluster.folder)
-    return cluster.pair_on(shim)
+    _, shim, a, b = cluster.pair_on(Shim(cluster.folder))
+
+    def is_idle():
+        syncs = a.metric("disk_syncs_total")
+        pause(1.2)
+        return a.metric("disk_syncs_total") == syncs
+
+    # New members write records about each other, and such a commit must not be the one that fails.
+    wait_for(is_idle, 30, "an idle disk")
+    return cluster, shim, a, b
 
 
 def stream_of(mark):
