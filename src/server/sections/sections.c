@@ -254,17 +254,16 @@ sections_put(struct server *s, enum section_record_kind kind, uint64_t id, struc
     queue_record(s, r);
 }
 
-/* Returns MORE if records beyond `count_max` are left, or the error with which the log refused one.
- */
+/* Counts *room down.  Returns MORE if that does not suffice, or the error of the log. */
 static enum err
-publish_records(struct server *s, size_t count_max)
+publish_records(struct server *s, size_t *room)
 {
     /* Without a disk, core would pass a deferred record on as a live message. */
     if (!server_may_promise(s) || !server_services(s)->can_store(s))
         return ERR_UNAVAILABLE;
     LIST_EACH(node, &s->sections->unpublished)
     {
-        if (count_max-- == 0)
+        if (*room == 0)
             return ERR_MORE;
         struct section_record *r = LIST_OF(node, struct section_record, unpublished);
         char                   headers[RECORD_KEY_BYTES_MAX];
@@ -283,6 +282,7 @@ publish_records(struct server *s, size_t count_max)
         r->stream    = UINT64_MAX;
         r->number    = server_own_publishes(s).taken;
         r->is_urgent = false;
+        (*room)--;
         list_remove(node);
         list_move_back(&s->sections->unanswered, &r->unanswered);
     }
@@ -292,19 +292,20 @@ publish_records(struct server *s, size_t count_max)
 bool
 sections_flush(struct server *s)
 {
-    return publish_records(s, SIZE_MAX) != ERR_BUSY;
+    return publish_records(s, &(size_t){SIZE_MAX}) != ERR_BUSY;
 }
 
 void
 sections_flush_portion(struct server *s)
 {
     struct sections *all = s->sections;
-    if (mono_reached(server_now(s), all->portion_at)) {
-        if (publish_records(s, PORTION_RECORDS) != ERR_MORE)
-            return;
-        all->portion_at = mono_after(server_now(s), PORTION_MS);
+    if (mono_reached(server_now(s), all->portion_end)) {
+        all->portion_end  = mono_after(server_now(s), PORTION_MS);
+        all->portion_room = PORTION_RECORDS;
     }
-    server_timer(s, &all->retry, all->portion_at);
+    all->awaits_portion = publish_records(s, &all->portion_room) == ERR_MORE;
+    if (all->awaits_portion)
+        server_timer(s, &all->retry, all->portion_end);
 }
 
 static void
@@ -374,12 +375,19 @@ forget_deleted_partners(struct server *s)
     }
 }
 
+/* An election waits for the last portion of records, as its own record would.  So the publish that
+ * has waited for a reload of 1,000 sections does not also wait for their start. */
 static void
 on_election(void *ctx)
 {
-    if (server_partners(ctx))
-        forget_deleted_partners(ctx);
-    runners_elect(ctx);
+    struct server *s = ctx;
+    if (s->sections->awaits_portion) {
+        server_timer(s, &s->sections->election, mono_after(server_now(s), PORTION_MS));
+        return;
+    }
+    if (server_partners(s))
+        forget_deleted_partners(s);
+    runners_elect(s);
 }
 
 static void

@@ -81,7 +81,9 @@ struct sections {
      */
     struct list           damaged;
     struct loop_timer     retry, election;
-    struct mono           portion_at; /* the end of the pause after a full portion of records */
+    struct mono           portion_end;
+    size_t                portion_room;   /* the records that may follow until `portion_end` */
+    bool                  awaits_portion; /* further records wait for that time */
     struct lifecycle_hook hook;
     /* Counts the SECTION_BROKER records from other brokers.  Another broker writes such a record
      * after anything that it publishes about a section that runs here. */

@@ -120,7 +120,6 @@ write_record(struct server *s, uint64_t subject, uint64_t skipped_stream)
     CHECK(cursor_encode(&cursor, CURSOR_TAG, server_visible_stamp(s), &end) == ERR_OK);
     write_fields(
         s, &(struct fields){subject, skipped_stream, false, server_origin(s), buf_str(&cursor)});
-    sections_flush(s);
     buf_fini(&cursor);
     vector_fini(&end);
 }
@@ -130,8 +129,10 @@ start_note_section(struct server *s, uint64_t subject, bool has_position)
 {
     struct fields f;
     bool          is_needed = server_past(s).is_behind || next_fields(s, subject, &(size_t){0}, &f);
-    if (is_needed && !has_position && server_broker(s) && !start_is_open(s, subject))
+    if (is_needed && !has_position && server_broker(s) && !start_is_open(s, subject)) {
         write_record(s, subject, 0);
+        sections_flush_portion(s);
+    }
 }
 
 /* Returns the stream in which this process has stored messages of clients, or 0. */
@@ -153,6 +154,7 @@ start_note_group(struct server *s, uint64_t subject)
     if (!past.is_behind || past.phase == PAST_FETCHING || !server_has_others(s))
         return server_latest_vector(s);
     write_record(s, subject, find_accepting_stream(s));
+    sections_flush(s);
     return server_visible_vector(s);
 }
 

@@ -75,6 +75,33 @@ SCENARIO(a_broker_that_stood_still_learns_that_the_runner_has_dropped_its_sectio
     expect_that(runs_hook(B));
 }
 
+static const char *
+count_positions(uint32_t broker)
+{
+    return query(broker,
+                 "SELECT count(*) FROM promises WHERE CAST(body AS TEXT) GLOB 'client hearsay-a*'");
+}
+
+/* Broken if a publish waits behind the records of all new sections, or a stop loses some of them.
+ */
+SCENARIO(the_records_of_many_sections_are_published_in_portions)
+{
+    struct buf sections = {0};
+    for (int i = 0; i < 300; i++)
+        buf_sayf(&sections, "[alarm a%d]\ntopic = t\nsilent = 1h\n", i);
+    buf_append(&sections, STR("\0"));
+    start_cluster(1);
+    world_run_for(5000);
+    uint64_t before = server_own_publishes(machine_server(A)).taken;
+    machine_set_sections(A, (const char *)sections.p);
+    machine_reload(A);
+    world_run_for(5);
+    expect_number(server_own_publishes(machine_server(A)).taken - before, 128);
+    stop_broker(A);
+    expect_text(count_positions(A), "300");
+    buf_fini(&sections);
+}
+
 SCENARIO(every_broker_shows_a_failure_of_the_runner)
 {
     start_with_hook(3);
