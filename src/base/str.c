@@ -37,7 +37,7 @@ bool
 str_holds(struct str s, struct str part)
 {
     for (size_t i = 0; i + part.n <= s.n; i++)
-        if (str_eq(str_cut(s, i, i + part.n), part))
+        if (part.n == 0 || (s.p[i] == part.p[0] && str_eq(str_cut(s, i, i + part.n), part)))
             return true;
     return false;
 }
@@ -83,6 +83,8 @@ str_next_item(struct str *list, struct str *item)
 bool
 str_lists(struct str list, struct str item)
 {
+    if (!str_holds(list, item)) /* the usual case, which needs no splitting */
+        return false;
     for (struct str one; str_next_item(&list, &one);)
         if (str_eq(one, item))
             return true;

@@ -124,10 +124,13 @@ static void
 set_alarm_filter(struct filters **set, const char *name, struct str subject, bool is_member)
 {
     struct buf text = {0};
-    buf_sayf(&text, ALARM_TOPICS "%s/%.*s", name, STR_ARG(subject));
+    buf_append(&text, STR(ALARM_TOPICS));
+    buf_append(&text, str_of(name));
+    buf_append(&text, STR("/"));
+    buf_append(&text, subject);
     const struct str filter     = buf_str(&text);
     bool             was_member = *set && filters_have(*set, filter);
-    if (filter_problem(filter))
+    if (!was_member && filter_problem(filter))
         set_alarm_filter(set, name, STR("#"), is_member);
     else if (is_member && !was_member)
         automaton_add_filter(set, filter);
@@ -520,6 +523,10 @@ drop_section(struct server *s, void *running)
     bool               is_last = x->task && !runner_has_other_candidate(s, l.kind->name, l.name);
     if (x->task)
         x->listing->dropped_until = mono_after(server_now(s), ANNOUNCING_MS);
+    if (is_last) { /* the removal deletes the position and the notes */
+        task_abandon(x->task);
+        x->task = NULL;
+    }
     free_section(x);
     /* The runner may have lost the section at the same moment, and then removes it itself. */
     s->automation->complete_since = MONO_NEVER;

@@ -578,6 +578,17 @@ open_reader(struct section_task *t)
     return t->reader != 0;
 }
 
+static void
+close_reader(struct section_task *t)
+{
+    if (t->reader == 0)
+        return;
+    position_fini(&t->position);
+    map_remove(t->owner.by_session, t->reader, t);
+    t->server->engine->unsubscribe(t->server, t->reader);
+    t->reader = 0;
+}
+
 /* The record of the position follows the outputs in the log, so it need not wait for them. */
 static void
 begin_waiting(struct section_task *t)
@@ -592,14 +603,12 @@ begin_waiting(struct section_task *t)
         }
         t->owner.save_notes(t->owner.ctx);
         position_save(&t->position, t->server, true);
-        position_fini(&t->position);
-        map_remove(t->owner.by_session, t->reader, t);
-        t->server->engine->unsubscribe(t->server, t->reader);
     }
+    close_reader(t);
     end_scan(t);
     end_search(t);
     automaton_forget(t->automaton, NULL);
-    t->reader = t->free_lsn = t->next_free_lsn = t->loss_count = 0;
+    t->free_lsn = t->next_free_lsn = t->loss_count = 0;
     t->checkpoint.is_taken = t->is_at_end = false;
     enter(t, PHASE_WAITING);
 }
@@ -816,6 +825,13 @@ task_stop(struct section_task *t)
     vector_fini(&t->surveyed);
     vector_fini(&t->unarrived);
     mem_free(t);
+}
+
+void
+task_abandon(struct section_task *t)
+{
+    close_reader(t);
+    task_stop(t);
 }
 
 bool

@@ -43,6 +43,8 @@ struct section_task *task_start(struct server *s, struct task_owner owner,
                                 const struct uptime *uptime);
 /* Saves the position, and frees the task. */
 void task_stop(struct section_task *t);
+/* Frees the task without saving anything. */
+void task_abandon(struct section_task *t);
 
 /* Does what is due.  Do not call it from an effect of core. */
 void task_work(struct section_task *t);

@@ -137,9 +137,10 @@ expression_form_token(struct str *rest)
         bytes++;
     if (str_starts(text, STR("'")))
         bytes = measure_literal(text);
-    for (struct str all = STR("->>, ->, ||, ==, !=, <>, <=, >=, <<, >>"), sign;
-         bytes == 0 && str_next_item(&all, &sign);)
-        bytes = str_starts(text, sign) ? sign.n : 0;
+    static const char signs[][4] = {"->>", "->", "||", "==", "!=", "<>", "<=", ">=", "<<", ">>"};
+    for (size_t i = 0; bytes == 0 && text.n > 0 && i < sizeof signs / sizeof *signs; i++)
+        if (signs[i][0] == (char)text.p[0] && str_starts(text, str_of(signs[i])))
+            bytes = strlen(signs[i]);
     bytes += bytes == 0;
     *rest = str_cut(text, bytes, text.n);
     return str_cut(text, 0, bytes);

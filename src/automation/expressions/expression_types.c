@@ -30,7 +30,12 @@ struct parser {
 static bool
 is_among(struct str word, const char *list)
 {
-    return word.n > 0 && strchr(list, tolower(word.p[0])) && str_lists_nocase(str_of(list), word);
+    char lower[32] = ""; /* no listed word is longer */
+    if (word.n == 0 || word.n >= sizeof lower)
+        return false;
+    for (size_t i = 0; i < word.n; i++)
+        lower[i] = (char)tolower(word.p[i]);
+    return strstr(list, lower) && str_lists_nocase(str_of(list), word);
 }
 
 static struct str

@@ -40,7 +40,7 @@ write_shown(struct str name, struct str value, struct buf *out)
     else if (str_lists(STR("url, keys-url, heartbeat-url, nats, nats-monitor"), name))
         write_hosts(value, out);
     else
-        buf_sayf(out, "%.*s", STR_ARG(value));
+        buf_append(out, value);
 }
 
 /* ---- making the list ---- */
@@ -220,11 +220,13 @@ take_values(struct side *s, const struct config_entry *option)
     buf_reset(&s->value);
     buf_reset(&s->shown);
     for (; s->next < s->end && compare_options(s->next, option) == 0; s->next++) {
-        buf_sayf(&s->value, "%.*s\n", STR_ARG(s->next->value));
-        buf_sayf(&s->shown, "%s%.*s", s->shown.n > 0 ? ", " : "", STR_ARG(s->next->shown));
+        buf_append(&s->value, s->next->value);
+        buf_append(&s->value, STR("\n"));
+        buf_append(&s->shown, s->shown.n > 0 ? STR(", ") : STR(""));
+        buf_append(&s->shown, s->next->shown);
     }
     if (s->shown.n == 0)
-        buf_sayf(&s->shown, "(none)");
+        buf_append(&s->shown, STR("(none)"));
 }
 
 void

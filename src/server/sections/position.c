@@ -107,9 +107,13 @@ salvage_record(struct position *p, const struct server *s, const char *name)
 uint64_t
 position_id(const char *kind, struct str name)
 {
-    char label[2 * SECTION_NAME_BYTES_MAX];
-    snprintf(label, sizeof label, "%s %.*s", kind, STR_ARG(name));
-    return hash64(strcmp(kind, "bridge") == 0 ? name : str_of(label));
+    uint8_t label[2 * SECTION_NAME_BYTES_MAX], *end = label;
+    if (strcmp(kind, "bridge") == 0)
+        return hash64(name);
+    str_copy(&end, str_of(kind));
+    str_copy(&end, STR(" "));
+    str_copy(&end, str_cut(name, 0, SECTION_NAME_BYTES_MAX));
+    return hash64((struct str){label, (size_t)(end - label)});
 }
 
 void

@@ -333,6 +333,8 @@ runner_has_other_candidate(struct server *s, const char *kind, struct str name)
 {
     struct ballot ballot;
     char          label[LABEL_BYTES];
+    if (!server_has_others(s) && !server_partners(s))
+        return false;
     snprintf(label, sizeof label, "%s %.*s", kind, STR_ARG(name));
     fill_ballot(s, &ballot);
     ballot.excludes_self = true;
