@@ -195,12 +195,34 @@ body_fields_visit(struct str body, body_field_visitor *visit, void *ctx)
 
 /* ---- values ---- */
 
-/* Converts a number of up to 15 digits without an exponent.  A double holds both its digits and
- * their power of ten exactly, so the quotient is rounded as strtod() rounds it (Clinger, 1990). */
+/* Divides by a power of ten, and rounds as strtod() does.  A double holds that power exactly, and
+ * also a dividend of up to 53 bits (Clinger, 1990).  But most computed values, such as Telegraf's
+ * percentages, have 16 or 17 digits.  Returns false if the machine cannot divide those. */
+static bool
+divide_exactly(uint64_t whole, uint64_t divisor, double *value)
+{
+    if (whole <= UINT64_C(1) << 53) {
+        *value = (double)whole / (double)divisor;
+        return true;
+    }
+#ifdef __SIZEOF_INT128__
+    /* The quotient gets at least 55 bits, so its lowest one can stand for the remainder. */
+    const int         shift    = 65 - __builtin_clzll(divisor);
+    const __uint128_t dividend = (__uint128_t)whole << shift;
+    const uint64_t    quotient = (uint64_t)(dividend / divisor);
+    const bool        has_rest = quotient * divisor != (uint64_t)dividend;
+    *value                     = (double)(quotient | has_rest) / (double)(UINT64_C(1) << shift);
+    return true;
+#else
+    return false;
+#endif
+}
+
+/* Converts a number of up to 18 digits without an exponent. */
 static bool
 parse_short_number(struct str text, double *value)
 {
-    enum { DIGITS_MAX = 15 };
+    enum { DIGITS_MAX = 18 };
     bool     is_negative = text.n > 0 && text.p[0] == '-', has_point = false;
     uint64_t whole = 0, divisor = 1;
     size_t   digits = 0;
@@ -214,8 +236,10 @@ parse_short_number(struct str text, double *value)
         whole = 10 * whole + (uint64_t)(text.p[i] - '0');
         divisor *= has_point ? 10 : 1;
     }
-    *value = (is_negative ? -(double)whole : (double)whole) / (double)divisor;
-    return digits > 0;
+    if (digits == 0 || !divide_exactly(whole, divisor, value))
+        return false;
+    *value = is_negative ? -*value : *value;
+    return true;
 }
 
 static bool

@@ -117,9 +117,9 @@ numbers_are_those_of_strtod(void **state)
     struct prng prng = {1};
     (void)state;
     for (int i = 0; i < 200000; i++) {
-        char   text[20] = "", *end;
+        char   text[22] = "", *end;
         double value;
-        for (uint64_t k = 0, count = 1 + prng_next(&prng) % 18; k < count; k++)
+        for (uint64_t k = 0, count = 1 + prng_next(&prng) % 21; k < count; k++)
             text[k] = "012345678901234567890123456789..-"[prng_next(&prng) % 33];
         double expected = strtod(text, &end);
         assert_int_equal(body_field_parse(str_of(text), &value), *end == '\0');

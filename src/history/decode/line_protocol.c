@@ -254,6 +254,16 @@ make_path(struct arena *arena, struct str name)
     return (struct str){path, bytes};
 }
 
+/* Returns true if the name is ASCII, and has no escapes as a name or as a path. */
+static bool
+is_plain_name(struct str name)
+{
+    for (size_t i = 0; i < name.n; i++)
+        if ((name.p[i] < '_' || name.p[i] > 'z') && (name.p[i] < '0' || name.p[i] > 'Z'))
+            return false;
+    return true;
+}
+
 /* As in InfluxDB, a field with the name `time` is left out. */
 static const char *
 add_field(struct line_parser *p, struct str text)
@@ -265,10 +275,11 @@ add_field(struct line_parser *p, struct str text)
     const char *problem = parse_value(&p->arena, f.literal, &f.reading);
     if (problem || str_eq(f.name, STR("time")))
         return problem;
-    f.name           = line_unescape(&p->arena, f.name, NAME_ESCAPES);
-    f.reading.field  = make_path(&p->arena, f.name);
-    p->is_over_limit = f.reading.field.n > FIELD_PATH_BYTES_MAX;
-    if (p->is_over_limit || !utf8_is_valid(f.name))
+    const bool is_plain = is_plain_name(f.name);
+    f.name              = is_plain ? f.name : line_unescape(&p->arena, f.name, NAME_ESCAPES);
+    f.reading.field     = is_plain ? arena_copy(&p->arena, f.name) : make_path(&p->arena, f.name);
+    p->is_over_limit    = f.reading.field.n > FIELD_PATH_BYTES_MAX;
+    if (p->is_over_limit || !(is_plain || utf8_is_valid(f.name)))
         return "the name of a field must be UTF-8, and may have 256 bytes";
     uint32_t at = 0;
     while (at < p->field_count && !str_eq(p->field[at].name, f.name))

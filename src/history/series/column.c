@@ -17,6 +17,8 @@ enum {
     /* A call of zlib takes longer than all the rest of a small block. */
     INTEGERS_DEFLATED_BYTES_MIN = 48,
     STRINGS_DEFLATED_BYTES_MIN  = 256,
+    NOISE_BYTES_MAX             = 640,
+    NOISE_SYMBOLS_MIN           = 128,
     PATTERN_BYTES_MIN           = 4096,
     ZLIB_MEMORY_LEVEL           = 8,
     MEDIAN_PICKS_MAX            = 31,
@@ -166,6 +168,20 @@ find_unit(const struct prediction *p, size_t term_count)
     return unit;
 }
 
+/* Returns true if two of the bytes are equal as seldom as two random numbers of 7 bits.  A Huffman
+ * code then saves less than a bit for each, which in a short chunk hardly pays for its table. */
+static bool
+is_short_noise(struct str plain)
+{
+    uint16_t seen[UINT8_MAX + 1] = {0};
+    size_t   equal_pairs         = 0;
+    if (plain.n > NOISE_BYTES_MAX)
+        return false;
+    for (size_t i = 0; i < plain.n; i++)
+        equal_pairs += seen[plain.p[i]]++;
+    return equal_pairs * NOISE_SYMBOLS_MIN <= plain.n * (plain.n - 1) / 2;
+}
+
 void
 column_put_integers(struct column_coder *c, struct buf *out, const uint64_t *values, size_t count)
 {
@@ -195,7 +211,7 @@ column_put_integers(struct column_coder *c, struct buf *out, const uint64_t *val
             varint_put(room + bytes, zigzag_encode(unit > 1 ? offset / (int64_t)unit : offset));
     }
     struct str stored = {room, bytes};
-    if (bytes >= INTEGERS_DEFLATED_BYTES_MIN)
+    if (bytes >= INTEGERS_DEFLATED_BYTES_MIN && !is_short_noise(stored))
         stored = deflate_chunk(c, &c->integer_deflater, Z_RLE, stored);
     /* Real devices repeat patterns, such as their rhythm of sending.  The slower search for them
      * pays only in a long column with little noise. */

@@ -127,6 +127,7 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
             own->message_serial = st->serial;
             *t                  = own->topic;
             expected            = prefetch_series(own->next);
+            __builtin_prefetch(own->kinds);
         }
         text_count += !own;
         weight += reading_weight(&r);
@@ -202,6 +203,8 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
             warn_of_readings(st, topic, count_values(s), TOO_OLD);
         return false;
     }
+    if (t && t->waiting) /* the end of its buffer arrives while the series are looked up */
+        __builtin_prefetch(t->waiting->packed.p + t->waiting->packed.n);
     sample_drop_removed(s, topic, st->settings.deletions);
     choose_readings(st, topic, &t, s, series);
     if (!t)
