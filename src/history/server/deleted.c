@@ -24,12 +24,13 @@ enum { REPAIR_WAIT_MS = 10000 };
 
 struct preview_job {
     struct statistics_job job;
-    struct deletions     *set; /* has only the deletion or the removals in question */
-    preview_done         *done;
-    void                 *ctx;
-    struct buf            object;
-    bool                  is_busy; /* the job runs again until the deadline */
-    struct mono           deadline;
+    void (*run_search)(struct statistics_job *job, struct statistics *st);
+    struct deletions *set; /* has only the deletion or the removals in question */
+    preview_done     *done;
+    void             *ctx;
+    struct buf        object;
+    bool              is_busy; /* the job runs again until the deadline */
+    struct mono       deadline;
 };
 
 static void
@@ -96,10 +97,26 @@ run_check(struct statistics_job *job, struct statistics *st)
     buf_fini(&check.found);
 }
 
+/* A search begins by emptying the buffer, so other jobs get their turns while a bulk leaves it. */
+static void
+run_after_bulk(struct statistics_job *job, struct statistics *st)
+{
+    if (statistics_commit_slice(st))
+        return;
+    job->run = ((struct preview_job *)job)->run_search;
+    job->run(job, st);
+}
+
 static void
 on_previewed(struct statistics_job *job, struct server *s)
 {
     struct preview_job *j = (struct preview_job *)job;
+    if (job->run == run_after_bulk && s->life != LIFE_CLOSED) {
+        statistician_submit(s, job);
+        return;
+    }
+    if (job->run == run_after_bulk)
+        render(&j->object, STR(UNREADABLE));
     if (j->is_busy && job->status.is_repairing && s->life != LIFE_CLOSED &&
         !mono_reached(server_now(s), j->deadline)) {
         statistician_count(s);
@@ -134,7 +151,8 @@ start_preview(struct server *s, const struct inquiry *q, preview_done *done, voi
         return;
     }
     struct preview_job *j = mem_new(sizeof *j);
-    j->job.run            = q->kind == INQUIRY_UNDO ? run_check : run_preview;
+    j->job.run            = run_after_bulk;
+    j->run_search         = q->kind == INQUIRY_UNDO ? run_check : run_preview;
     j->job.done           = on_previewed;
     j->set                = set;
     j->done               = done;

@@ -13,6 +13,7 @@ enum verdict {
     BARE_HOUR,
     TOO_MANY_FIELDS, /* from here on, a limit is the cause */
     TOO_MANY_SERIES,
+    DISK_FILLED,
 };
 
 /* Without the readings of a row, nobody can tell whether a point adds to it or replaces one.  A
@@ -95,6 +96,9 @@ admit_point(struct statistics *st, const struct offered_point *p)
         return ADMITTED;
     if (ms < trim_kept_from(st, t, p->topic))
         return TOO_OLD;
+    const struct owner *owner = t ? t->owner : owners_find(st, p->topic);
+    if (owner && owner->fills_disk)
+        return DISK_FILLED;
     if (t && is_bare(st, t, ms))
         return BARE_HOUR;
     enum types_verdict types   = field_types_judge(st, p, NULL);
@@ -151,6 +155,13 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
         buf_sayf(out, "max-series-per-database limit exceeded: '%.*s' gets no new series, because ",
                  STR_ARG(p->topic));
         families_explain_limit(st, p->topic, out);
+        break;
+    case DISK_FILLED:
+        buf_sayf(out,
+                 "the database is full: " STATISTICS_FILE " takes three quarters of its file "
+                 "system, and '%.*s#' exceeds its share. Use a larger disk, delete series, or set "
+                 "a shorter time for statistics in a [topic] section",
+                 STR_ARG(owners_prefix(p->topic)));
         break;
     }
 }

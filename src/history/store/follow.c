@@ -274,6 +274,23 @@ keeper_commit_if_due(struct statistics *st)
     commit_if_due(st, COMMIT_DELAY_MS);
 }
 
+static void
+commit_slice(struct statistics *st)
+{
+    st->committed_step = 0; /* the commit stays due while the buffer shrinks */
+    if (!buffer_flush_some(st))
+        keeper_commit(st);
+}
+
+bool
+statistics_commit_slice(struct statistics *st)
+{
+    if (!st->db || !buffer_has_bulk(st))
+        return false;
+    commit_slice(st);
+    return keeper_settle(st) == ERR_OK && buffer_has_bulk(st);
+}
+
 /* The rows of a damaged file may include any message of the log, so they come after it. */
 static bool
 work_with_room(struct statistics *st, const struct statistics_news *news)
@@ -298,15 +315,12 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
     if (!st->db)
         return false;
     bool has_more = st->repair.phase != REPAIR_NONE;
-    if (has_more) {
+    if (buffer_has_bulk(st) &&
+        (has_more || is_commit_due(st, COMMIT_DELAY_MS) || buffer_is_nearly_full(st))) {
+        has_more = true;
+        commit_slice(st);
+    } else if (has_more) {
         repair_work(st);
-    } else if (buffer_has_bulk(st) &&
-               (is_commit_due(st, COMMIT_DELAY_MS) || buffer_is_nearly_full(st))) {
-        /* Packing a bulk takes seconds, for which writers and queries must not wait. */
-        has_more           = true;
-        st->committed_step = 0; /* the commit stays due while the buffer shrinks */
-        if (!buffer_flush_some(st))
-            keeper_commit(st);
     } else if (st->settings.keep_ms > 0) {
         /* The file has to keep its size even while a flood keeps the statistics behind. */
         has_more = rows_count_some(st) || room_drop_details(st);
@@ -315,8 +329,13 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
         if (!has_more)
             forecast_update(st);
     }
-    if (news->wants_commit)
+    /* Paused statistics lose their hold on the log after this call, so they commit at once. */
+    if (news->wants_commit && buffer_has_bulk(st) && news->has_room && st->failure == ERR_OK) {
+        st->committed_step = 0;
+        has_more           = true;
+    } else if (news->wants_commit) {
         keeper_commit(st);
+    }
     commit_if_due(st, has_more ? BUSY_COMMIT_DELAY_MS : COMMIT_DELAY_MS);
     if (st->repair.phase == REPAIR_NONE && !st->damaged &&
         st->erased_deletions != (uint64_t)st->state.deletions_version && keeper_empty_wal(st))

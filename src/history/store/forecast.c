@@ -15,7 +15,9 @@ enum {
     BLOCK_HEAD_BYTES = 45,
     FIELD_HEAD_BYTES = 12,
     RATE_MS_MIN      = 60000, /* shorter times are a burst, and show no rate */
+    BULK_RATE_MS_MIN = 5000,  /* the writers of a bulk are regular */
     PROBED_SERIES    = 300,   /* of each owner */
+    PROBED_TOPICS    = 100,   /* likewise, for the size that waiting samples will have in a block */
     CHANGE_PARTS     = 8,     /* a size has changed when it differs by one such part */
 };
 #define BULK_SLACK 0.25 /* the heads of a bulk's blocks, and the unused rest of their pages */
@@ -75,6 +77,65 @@ probe_rows(struct statistics *st, const struct kept_series *s, struct span times
     s->topic->day_bytes[HOURS] += weight * ROW_SLACK * HOURS_A_DAY * hour_bytes;
 }
 
+/* Chooses one of `stride` ids, without following any pattern in the order of the topics. */
+static bool
+is_probed(int64_t id, uint32_t stride)
+{
+    return (uint64_t)id * UINT64_C(0x9e3779b97f4a7c15) <= UINT64_MAX / stride;
+}
+
+/* Adds the daily rows of `weight` such topics, and returns the bytes that the waiting samples will
+ * add to a block after the first one.  The last sample stands for the rows. */
+static size_t
+probe_buffer(struct statistics *st, struct kept_topic *t, double day_samples, double weight)
+{
+    struct samples list  = {0};
+    struct buf     block = {0};
+    buffer_read(st, t, (struct field_choice){0}, &list);
+    samples_sort(&list);
+    const struct sample *last = &list.at[list.count - 1];
+    for (int table = 0; table < ROW_TABLES; table++) {
+        const double day_rows = fmin(day_samples, (double)DAY_MS / (double)row_ms(table));
+        for (const struct reading *r = last->reading; r < last->reading + last->count; r++)
+            if (reading_is_number(r))
+                t->day_bytes[table] +=
+                    weight * ROW_SLACK * day_rows *
+                    rows_weigh(table, reading_number(r),
+                               reading_number(r) * round(day_samples / day_rows), 1);
+    }
+    (void)block_encode(st->coder, list.at, 1, &block);
+    const size_t head_bytes = block.n;
+    buf_reset(&block);
+    (void)block_encode(st->coder, list.at, list.count, &block);
+    const size_t bytes = block.n > head_bytes ? block.n - head_bytes : 0;
+    samples_fini(&list);
+    buf_fini(&block);
+    return bytes;
+}
+
+/* The sizes of the waiting samples that were probed so far. */
+struct packing {
+    double buffer_bytes, block_bytes;
+};
+
+/* A bulk has no blocks for half an hour, and packing all of it would take seconds.  So a few topics
+ * show by how much its bytes will shrink. */
+static void
+measure_buffer(struct statistics *st, struct kept_topic *t, struct packing *packing)
+{
+    const struct waiting *w      = t->waiting;
+    const double          days   = (double)(w->times.until - w->times.from) / DAY_MS;
+    const uint32_t        stride = 1 + t->owner->count[OWNED_TOPICS] / PROBED_TOPICS;
+    const uint32_t        weight = is_probed(t->messages.id, stride) ? stride : 0;
+    t->day_bytes[STEPS]          = 0;
+    if (weight > 0 || packing->buffer_bytes == 0) {
+        packing->block_bytes += (double)probe_buffer(st, t, (w->sample_count - 1) / days, weight);
+        packing->buffer_bytes += (double)w->packed.n;
+    }
+    t->day_block_bytes =
+        ROW_BYTES + (double)w->packed.n / days * packing->block_bytes / packing->buffer_bytes;
+}
+
 /* Returns true if all the topic's readings of the day have arrived since yesterday. */
 static bool
 is_backfilled(struct statistics *st, const struct kept_topic *t, int64_t day)
@@ -88,7 +149,7 @@ is_backfilled(struct statistics *st, const struct kept_topic *t, int64_t day)
 /* The day before the last one is the better measure, because it is complete.  A new topic is
  * assumed to write in every step until it shows otherwise, so that early forecasts err low. */
 static void
-measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
+measure_topic(struct statistics *st, struct kept_topic *t, int64_t day, struct packing *packing)
 {
     int64_t head_bytes = BLOCK_HEAD_BYTES;
     t->day_block_bytes = t->day_bytes[STEPS] = t->day_bytes[HOURS] = 0;
@@ -104,7 +165,13 @@ measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
                            before = sum_blocks(st, t, day - 1, head_bytes);
     const bool is_young =
         last.times.until - last.times.from > before.times.until - before.times.from;
-    struct block_sum sum = is_young ? last : before;
+    struct block_sum sum      = is_young ? last : before;
+    const int64_t    block_ms = span_is_empty(sum.times) ? 0 : sum.times.until - sum.times.from;
+    if (buffer_has_bulk(st) && t->rule.omits_lines && t->waiting && block_ms < HOUR_MS &&
+        t->waiting->times.until - t->waiting->times.from > time_max(block_ms, BULK_RATE_MS_MIN)) {
+        measure_buffer(st, t, packing);
+        return;
+    }
     if (span_is_empty(sum.times))
         sum.times = span_around((day - 1) * DAY_MS, DAY_MS);
     const struct span whole    = span_around(sum.times.from, DAY_MS);
@@ -124,7 +191,7 @@ measure_topic(struct statistics *st, struct kept_topic *t, int64_t day)
     t->day_block_bytes = fmax(sum.bytes / days, last.full_bytes) + (double)head_bytes + ROW_BYTES;
     uint32_t stride    = 1 + t->owner->count[OWNED_SERIES] / PROBED_SERIES;
     SERIES_EACH (s, t)
-        if (((uint64_t)s->id * UINT64_C(0x9e3779b97f4a7c15)) <= UINT64_MAX / stride)
+        if (is_probed(s->id, stride))
             probe_rows(st, s, sum.times, stride);
 }
 
@@ -196,6 +263,18 @@ find_full_owners(struct statistics *st, double room)
     }
 }
 
+/* The hours of 50,000 series grow by 100 MB a day, and no share of the file system removes them.
+ * So a database has to stop growing while a quarter is left for the house and its log. */
+static void
+find_owners_that_fill_disk(struct statistics *st)
+{
+    const int64_t limit = (int64_t)(st->settings.disk_bytes / 4 * 3);
+    room_divide(st, (double)limit);
+    OWNERS_EACH (o, st)
+        o->fills_disk = limit > 0 && st->file_bytes > limit && o->has_no_room &&
+                        o->usage.bytes > o->usage.allowed_bytes;
+}
+
 /* The owner with the fewest days of readings decides the forecast.  Its topics are cut to the
  * same size, so the fastest one has the fewest days. */
 static void
@@ -226,6 +305,7 @@ predict(struct statistics *st)
     const double     room =
         (double)(st->file_bytes + lower_limit(limit - st->file_bytes, f->spare_bytes));
     find_full_owners(st, (double)limit);
+    find_owners_that_fill_disk(st);
     int64_t longest_ms = st->first_topic ? 0 : time_min(st->state.readings_ms, st->state.keep_ms);
     OWNERS_EACH (o, st)
         longest_ms = time_max(longest_ms, o->usage.readings_ms);
@@ -260,14 +340,16 @@ forecast_update(struct statistics *st)
     int64_t hour = time_index(time_min(st->state.closed_until_ms, st->state.aged_ms), HOUR_MS);
     int64_t bytes =
         st->block_bytes + (int64_t)(st->topics.count + st->fields.count) * FIELD_HEAD_BYTES;
+    bytes += buffer_has_bulk(st) ? (int64_t)st->buffer_bytes : 0;
     if (hour != f->hour || bytes > f->block_bytes + f->block_bytes / CHANGE_PARTS ||
         has_changed(f->file_bytes, st->file_bytes)) {
         keeper_measure(st);
         int64_t day = 1 - FAR_MS / DAY_MS;
         TOPICS_EACH (t, st)
             day = time_max(day, time_min(t->messages.last_day, time_index(hour, HOURS_A_DAY)));
+        struct packing packing = {0};
         TOPICS_EACH (t, st)
-            measure_topic(st, t, day);
+            measure_topic(st, t, day, &packing);
         f->hour        = hour;
         f->block_bytes = bytes;
     } else if (f->file_bytes == st->file_bytes && f->limit == room_limit_bytes(st) &&

@@ -36,6 +36,7 @@ struct owner {
     int64_t       from_ms[ROW_TABLES];   /* earlier rows have gone for lack of room */
     struct usage  usage;
     bool          has_no_room; /* for single readings */
+    bool          fills_disk;  /* its rows do, so /write refuses its points */
 };
 
 struct owners {

@@ -170,6 +170,8 @@ plan_deletions(struct statistics *st)
         enum deletion_past past = applied_find(st, d);
         if (past == DELETION_IN_FORCE)
             continue;
+        if (d->kind == DELETE_UNDO || d->filter.n == 0)
+            buffer_flush(st); /* only blocks can be searched for ids */
         if (d->kind == DELETE_UNDO && past == DELETION_NEW && !st->is_damaged)
             footprint_drop_bare_rows(st, d);
         if (d->kind == DELETE_READINGS)
@@ -210,7 +212,8 @@ repair_plan(struct statistics *st)
     if (deletions_version == st->state.deletions_version &&
         rules_version == st->state.rules_version)
         return;
-    buffer_flush(st);
+    if (!buffer_has_bulk(st) || rules_version != st->state.rules_version)
+        buffer_flush(st);
     if (deletions_version != st->state.deletions_version)
         plan_deletions(st);
     if (rules_version != st->state.rules_version && !st->is_damaged)
@@ -220,6 +223,13 @@ repair_plan(struct statistics *st)
     st->change_count++;
     if (st->is_damaged)
         return;
+    /* The marks hide the deleted readings at once, while a bulk is committed in slices before the
+     * repair begins.  Even a repair without marks keeps the peers' rows out until that commit. */
+    if (buffer_has_bulk(st)) {
+        restart_repair(st);
+        st->committed_step = 0;
+        return;
+    }
     bool has_work = false;
     TOPICS_EACH (t, st)
         has_work |= repair_is_due(t, SPAN_ALL);

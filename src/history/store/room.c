@@ -184,21 +184,11 @@ has_only_hours(struct statistics *st, const struct owner *o)
            find_oldest_ms(st, o, HOURS) < time_floor(st->state.closed_until_ms, DAY_MS) - DAY_MS;
 }
 
-static bool
-is_database_with_only_hours(struct statistics *st, const struct owner *o)
-{
-    return o != &st->owners.house && has_only_hours(st, o);
-}
-
-/* Hours are the last trace of their readings, so they may take more than half of the file system.
- * But those of 50,000 series grow by 100 MB a day, and must leave room for the house's log. */
+/* Hours are the last trace of their readings, so they go only for a limit in the options. */
 bool
 room_drop_hours(struct statistics *st)
 {
-    struct owner *o     = find_payer(st, st->state.bytes_max, has_only_hours);
-    const char   *limit = o ? "statistics-bytes" : "three quarters of its file system";
-    if (!o)
-        o = find_payer(st, (int64_t)(st->settings.disk_bytes / 4 * 3), is_database_with_only_hours);
+    struct owner *o = find_payer(st, st->state.bytes_max, has_only_hours);
     if (!o)
         return false;
     o->from_ms[HOURS] = find_oldest_ms(st, o, HOURS) + DAY_MS;
@@ -208,10 +198,10 @@ room_drop_hours(struct statistics *st)
         struct buf cause = {0};
         catalog_name_largest(st, &cause);
         tracef(TRACE_WARN,
-               "statistics: the file has reached %s, so its oldest rows are removed early from "
-               "'%.*s#'; %.*s. Give the file more room, or leave topics out with statistics = no "
-               "in a [topic] section",
-               limit, STR_ARG(owners_prefix(o->usage.largest->name)), STR_ARG(buf_str(&cause)));
+               "statistics: the file has reached statistics-bytes, so its oldest rows are removed "
+               "early from '%.*s#'; %.*s. Give the file more room, or leave topics out with "
+               "statistics = no in a [topic] section",
+               STR_ARG(owners_prefix(o->usage.largest->name)), STR_ARG(buf_str(&cause)));
         buf_fini(&cause);
         st->size_warning_at_ms = st->now.boot_ms + DAY_MS;
     }

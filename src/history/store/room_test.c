@@ -1,6 +1,7 @@
 /* Databases and a house share one file.  Each keeps its part of the bytes and of the series, and
  * the forecast says what then happens. */
 #include "history/decode/influx_topic.h"
+#include "history/store/admit.h"
 #include "history/store/kinds.h"
 #include "tests/long_test.h"
 #include "tests/readings_kit.h"
@@ -138,25 +139,46 @@ a_large_house_leaves_a_database_its_half(void **state)
     site_close(&f);
 }
 
-/* Broken if the hours of a database could fill the disk, or went as early as its readings. */
+static bool
+is_refused_as_full(struct site *f, const char *topic)
+{
+    struct offered_field field = {STR("a"), READING_NUMBER};
+    struct offered_point point = {
+        .topic = str_of(topic), .time_ns = START_MS * MS_NS, .field = &field, .field_count = 1};
+    struct offer offer = {.point = &point, .count = 1};
+    statistics_admit(f->st, &offer);
+    bool is_full =
+        point.is_refused && str_starts(buf_str(&offer.refusal), STR("the database is full"));
+    buf_fini(&offer.refusal);
+    return is_full;
+}
+
+/* Broken if a small disk cost a database its hours, or if its writers could fill that disk. */
 static void
-the_hours_of_a_database_leave_a_quarter_of_the_disk(void **state)
+a_database_that_fills_the_disk_keeps_its_hours_and_refuses_points(void **state)
 {
     struct site f;
     (void)state;
     site_open(&f, 400);
     write_readings(&f, METER, 1, days_ago(300, 299), HOUR_MS);
+    write_readings(&f, GARDEN, 1, days_ago(300, 299), HOUR_MS);
     write_readings(&f, SERVERS, 5, days_ago(100, 60), HOUR_MS);
     site_restart(&f);
     site_commit(&f);
     f.settings.disk_bytes = statistics_status(f.st).file_bytes * 4 / 3;
     site_wait(&f, 0);
-    assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 40 * 24);
+    assert_false(is_refused_as_full(&f, SERVERS "0"));
     f.settings.disk_bytes /= 2;
-    site_wait(&f, 0);
-    assert_in_range(statistics_status(f.st).file_bytes, f.settings.disk_bytes / 2,
-                    f.settings.disk_bytes / 4 * 3);
+    site_restart(&f);
+    assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 40 * 24);
+    assert_true(is_refused_as_full(&f, SERVERS "0") && is_refused_as_full(&f, SERVERS "new"));
+    assert_false(is_refused_as_full(&f, GARDEN "0"));
     assert_int_equal(count_samples(&f, METER "0", SPAN_ALL), 24);
+
+    f.settings.keep_ms = 65 * DAY_MS;
+    site_wait(&f, 0);
+    site_commit(&f);
+    assert_false(is_refused_as_full(&f, SERVERS "0"));
     site_close(&f);
 }
 
@@ -401,13 +423,78 @@ the_forecast_follows_a_backfill(void **state)
     site_close(&f);
 }
 
+/* ---- a bulk ---- */
+
+static void
+open_for_bulk(struct site *f)
+{
+    const struct topic_rule rule = {STR("$influx/servers/#"), true, .omits_lines = true};
+    site_open(f, 400);
+    blob_drop(f->settings.rules);
+    f->settings.rules     = reading_rules_new(&rule, 1);
+    f->settings.bytes_max = 1 << 30;
+    site_wait(f, 0);
+}
+
+static void
+run_bulk(struct site *f, int minutes)
+{
+    for (int i = 0; i < minutes; i++) {
+        write_readings(f, SERVERS, BULK_TOPICS_MIN, span_around(f->now.wall.ms, 60000), 10000);
+        site_wait(f, 60000);
+    }
+}
+
+/* Broken if the forecast overlooked the readings that wait half an hour for their blocks. */
+static void
+the_forecast_of_a_bulk_holds_after_ten_minutes(void **state)
+{
+    struct site f;
+    uint64_t    days[7];
+    (void)state;
+    open_for_bulk(&f);
+    for (int i = 0; i < 7; i++) {
+        run_bulk(&f, 10);
+        days[i] = statistics_status(f.st).readings_days;
+    }
+    for (int i = 0; i < 6; i++)
+        assert_within_a_fifth(days[i], (double)days[6]);
+    site_close(&f);
+}
+
+/* Broken if a deletion kept queries waiting until the whole buffer was packed. */
+static void
+a_deletion_packs_a_bulk_in_slices(void **state)
+{
+    struct site f;
+    (void)state;
+    open_for_bulk(&f);
+    run_bulk(&f, 1);
+    site_delete(&f, &(struct deletion){.id         = 1,
+                                       .made       = f.now.wall,
+                                       .before     = DELETION_ANY_TIME,
+                                       .filter     = STR(SERVERS "499"),
+                                       .marks      = &(struct mark){1, last_seq},
+                                       .mark_count = 1});
+    statistics_configure(f.st, &f.settings, &f.now);
+    assert_true(
+        statistics_work(f.st, &(struct statistics_news){.has_room = true, .wants_commit = true}));
+    assert_true(f.st->buffer_bytes > 0);
+    assert_int_equal(statistics_status(f.st).noted_deletions, 0);
+    site_wait(&f, 0);
+    assert_int_equal(statistics_status(f.st).erased_deletions, f.settings.deletions->version);
+    assert_null(catalog_topic(f.st, STR(SERVERS "499")));
+    assert_int_equal(count_samples(&f, SERVERS "498", SPAN_ALL), 6);
+    site_close(&f);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_largest_database_pays_with_steps_then_readings_then_hours),
         cmocka_unit_test(a_large_house_leaves_a_database_its_half),
-        cmocka_unit_test(the_hours_of_a_database_leave_a_quarter_of_the_disk),
+        cmocka_unit_test(a_database_that_fills_the_disk_keeps_its_hours_and_refuses_points),
         cmocka_unit_test(the_last_tenth_of_the_series_is_for_small_owners),
         cmocka_unit_test(a_section_shortens_the_life_of_its_topics),
         cmocka_unit_test(the_forecast_counts_rows),
@@ -416,6 +503,8 @@ main(void)
         cmocka_unit_test(one_database_gets_all_fields),
         cmocka_unit_test(an_early_forecast_is_not_too_high),
         cmocka_unit_test(the_forecast_follows_a_backfill),
+        cmocka_unit_test(the_forecast_of_a_bulk_holds_after_ten_minutes),
+        cmocka_unit_test(a_deletion_packs_a_bulk_in_slices),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -138,6 +138,9 @@ void statistics_count_value(struct statistics *st, struct str topic, struct str 
                             double value);
 /* Returns OK, or the error that has undone all changes since the last commit. */
 enum err statistics_commit(struct statistics *st);
+/* Packing a bulk of points (buffer.c) takes seconds, for which writers and queries must not wait.
+ * This packs a slice of it, and commits after the last one.  Returns true if more is left. */
+bool statistics_commit_slice(struct statistics *st);
 /* If an error has closed the file, tries to open it now instead of after the usual wait. */
 void statistics_retry(struct statistics *st);
 
