@@ -15,6 +15,7 @@
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_removal.h"
+#include "front/partners.h"
 #include "front/past.h"
 #include "front/take.h"
 #include "front/refusal.h"
@@ -42,6 +43,8 @@
 enum {
     RETRY_MS_MAX  = 200,
     HOLDUP_MS_MAX = 10000, /* for which a slow client may keep other queries waiting, in all */
+    STORE_POLL_MS = 5,
+    STORE_MS_MAX  = 10000, /* for which a statement waits for the record of a default policy */
 };
 
 struct http_query {
@@ -51,6 +54,7 @@ struct http_query {
     bool                 has_sent_head, has_deleted; /* after either, it cannot begin again */
     bool                 is_only_looking;            /* see find_refusal() */
     uint32_t             retry_ms, holdup_ms;
+    struct mono          store_deadline; /* 0 unless it waits for such a record */
 };
 
 #define QUERY_OF(t) LIST_OF(t, struct http_query, ticket)
@@ -186,6 +190,22 @@ deletes_topic(const struct influx_change *change, struct str topic)
     return false;
 }
 
+/* A deletion names only the series and the messages that this broker knows. */
+static void
+name_unreachable_member(const struct server *s, struct buf *out)
+{
+    struct cluster_view view;
+    if (server_partners(s)) /* with the engine jetstream, all brokers read the same streams */
+        return;
+    server_cluster(s, &view);
+    for (uint32_t i = 0; i < view.member_count && out->n == 0; i++)
+        if (!view.member[i].self && !view.member[i].reachable)
+            buf_sayf(out,
+                     "the member %.*s:%u is unreachable, so the deletion misses the series and "
+                     "points that only that broker has: repeat it when the member is back",
+                     STR_ARG(view.member[i].host), (unsigned)view.member[i].addr.port);
+}
+
 /* Returns a warning about the points that the deletion leaves, which may be empty. */
 static const char *
 describe_remains(struct server *s, const struct influx_change *change, struct buf *out)
@@ -195,13 +215,16 @@ describe_remains(struct server *s, const struct influx_change *change, struct bu
     if (server_past(s).is_behind && server_has_others(s) && server_past(s).phase != PAST_FETCHING)
         buf_sayf(out, "this broker has met no other one since its start, so the deletion misses "
                       "the points that only they have: repeat it when they are linked");
-    for (uint32_t i = 0; all && i < all->count && out->n == 0; i++)
+    else
+        name_unreachable_member(s, out);
+    const size_t first_bytes = out->n;
+    for (uint32_t i = 0; all && i < all->count && out->n == first_bytes; i++)
         if (all->at[i].state == RENAME_WORKS && deletes_topic(change, all->at[i].to.topic) &&
             !deletes_topic(change, all->at[i].from.topic))
             buf_sayf(out,
-                     "points that a series has inherited by a rename stay: use DELETE with a range "
-                     "of time, or delete the old names, such as %.*s",
-                     STR_ARG(all->at[i].from.topic));
+                     "%spoints that a series has inherited by a rename stay: use DELETE with a "
+                     "range of time, or delete the old names, such as %.*s",
+                     first_bytes > 0 ? ". Also, " : "", STR_ARG(all->at[i].from.topic));
     buf_sayf(out, "%c", '\0');
     return (const char *)out->p;
 }
@@ -248,15 +271,39 @@ start_deletion(struct conn *c, const struct influx_change *change)
         end_deletion(c, e);
 }
 
+/* Returns false while the query waits for the record of the default policy to reach the disk. */
+static bool
+create_database(struct conn *c, struct http_conn *h, const struct influx_change *change)
+{
+    struct http_query *q       = h->call_state;
+    const struct mono  now     = server_now(conn_server(c));
+    const char        *warning = NULL;
+    if (q->store_deadline.ms == 0) {
+        warning           = databases_create(c, change->database, change->policy);
+        q->store_deadline = mono_after(now, STORE_MS_MAX);
+    }
+    if (!warning && change->policy.n > 0 && databases_is_storing(c, change->database)) {
+        if (!mono_reached(now, q->store_deadline)) {
+            http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(now, STORE_POLL_MS));
+            return false;
+        }
+        warning = "the default retention policy is not on disk yet, so a restart may undo it: see "
+                  "'hearsay status', and repeat the statement";
+    }
+    q->store_deadline = (struct mono){0};
+    influx_query_end_change(q->query, NULL, warning);
+    influx_query_set_databases(q->query, databases_list(c, &h->text));
+    return true;
+}
+
 static void
 make_next_change(struct conn *c, struct http_conn *h)
 {
     struct http_query          *q      = h->call_state;
     const struct influx_change *change = influx_query_next_change(q->query);
     if (change && change->kind == CHANGE_DATABASE) {
-        const char *warning = databases_create(c, change->database, change->policy);
-        influx_query_end_change(q->query, NULL, warning);
-        influx_query_set_databases(q->query, databases_list(c, &h->text));
+        if (!create_database(c, h, change))
+            return;
     } else if (change && change->targets->count == 0) {
         end_deletion(c, ERR_OK);
         return;

@@ -38,7 +38,7 @@ struct influx_request {
 };
 
 enum influx_change_kind {
-    CHANGE_DATABASE, /* creates a database, and sets its default policy unless that is empty */
+    CHANGE_DATABASE, /* creates a database, and sets its default policy unless its p is NULL */
     CHANGE_TOPICS,   /* deletes everything that the filters of the targets match */
     CHANGE_READINGS, /* removes the readings of the targets */
 };

@@ -471,7 +471,7 @@ void sources_collect_names(struct influx_run *r);
 /* Narrows the reads to the series that the resolved condition allows. */
 void sources_narrow(struct influx_run *r);
 /* Is the find_twin() of a read, after sources_narrow(). */
-struct str sources_find_twin(const void *run, struct str topic);
+struct str sources_find_twin(const void *run, struct str topic, uint8_t *room);
 /* These three concern the input that is being read. */
 bool sources_want_topic(struct influx_run *r, struct str topic);
 void sources_note_name(void *run, struct str topic, struct str path, unsigned kinds);

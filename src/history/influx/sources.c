@@ -499,32 +499,45 @@ sources_collect_names(struct influx_run *r)
         collect_names_of_subquery(r, r->child[i]);
 }
 
+/* Returns the topic with the other name of its default policy, or an empty text. */
+static struct str
+name_twin(const struct influx_run *r, struct str topic, uint8_t *room)
+{
+    struct influx_key key;
+    struct buf        name = {0};
+    if (r->statement->kind != STATEMENT_SELECT || !influx_topic_parse(topic, room, &key))
+        return STR("");
+    const struct str alias = sources_default_policy(r, key.database);
+    if (alias.n == 0 || str_eq(key.policy, alias) == str_eq(key.policy, DEFAULT_POLICY))
+        return STR("");
+    key.policy = str_eq(key.policy, alias) ? DEFAULT_POLICY : alias;
+
+    const struct str twin =
+        influx_topic_build(&name, &key) ? str_copy(&room, buf_str(&name)) : STR("");
+    buf_fini(&name);
+    return twin;
+}
+
 static void
 pair_with_twin(struct influx_run *r, struct influx_series *s)
 {
-    uint8_t           room[TOPIC_BYTES_MAX];
-    struct influx_key key;
-    struct buf        topic = {0};
-    if (sources_default_policy(r, s->database).n == 0 || !influx_topic_parse(s->name, room, &key) ||
-        str_eq(key.policy, s->policy))
+    uint8_t room[TOPIC_BYTES_MAX];
+    if (sources_default_policy(r, s->database).n == 0)
         return;
-    key.policy = s->policy;
-    (void)influx_topic_build(&topic, &key);
     const struct influx_name *other =
-        names_find(&r->series[INPUT_WRITTEN], buf_str(&topic), STR(""));
-    buf_fini(&topic);
+        names_find(&r->series[INPUT_WRITTEN], name_twin(r, s->name, room), STR(""));
     if (!other)
         return;
-    ((struct influx_series *)other->data)->twin = s->name;
-
     s->twin      = other->owner;
     r->has_twins = true;
 }
 
 struct str
-sources_find_twin(const void *run, struct str topic)
+sources_find_twin(const void *run, struct str topic, uint8_t *room)
 {
-    const struct influx_run  *r = run;
+    const struct influx_run *r = run;
+    if (room)
+        return name_twin(r, topic, room);
     const struct influx_name *name =
         r->has_twins ? names_find(&r->series[INPUT_WRITTEN], topic, STR("")) : NULL;
     return name && name->data ? ((const struct influx_series *)name->data)->twin : STR("");

@@ -73,8 +73,9 @@ struct series_query {
     enum log_probe        probe;
 
     /* Returns the other written topic that forms one series with this one, or an empty text.  The
-     * function may be NULL. */
-    struct str (*find_twin)(const void *ctx, struct str topic);
+     * function may be NULL.  With a `room` of TOPIC_BYTES_MAX, it also names a twin that the answer
+     * does not show, and that need not exist. */
+    struct str (*find_twin)(const void *ctx, struct str topic, uint8_t *room);
     const void *twin_ctx;
 };
 

@@ -8,6 +8,7 @@
 #include "history/state.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
+#include "server/services.h"
 
 #include <stdio.h>
 
@@ -71,6 +72,8 @@ set_default_policy(struct conn *c, struct str database, struct str policy)
     uint32_t       count  = 0;
     if (str_eq(policy, is_new ? STR(INFLUX_DEFAULT_POLICY) : str_take_until(&old, '\0')))
         return NULL;
+    if (policy.n == 0)
+        return UNCHANGED "the name is empty: name a policy, such as autogen";
     if (!can_keep_name(database) || !can_keep_name(policy))
         return UNCHANGED "its name and that of the database may have 127 bytes: shorten them";
     if (!has_right(c, conn_may_publish_all, database))
@@ -85,11 +88,23 @@ set_default_policy(struct conn *c, struct str database, struct str policy)
     if (is_new && server_find_older_member(s, RELEASE_0_5_0))
         return UNCHANGED "a member may run 0.4.0 or older: upgrade and start all brokers, and "
                          "repeat the statement";
+    if (!server_services(s)->can_store(s))
+        return UNCHANGED
+            "the broker cannot store it: see 'hearsay status', and repeat the statement";
     buf_sayf(&body, "%.*s%c%.*s%c", STR_ARG(database), 0, STR_ARG(policy), 0);
     sections_put(s, SECTION_POLICY, hash64(database), buf_str(&body), true);
     (void)sections_flush(s);
     buf_fini(&body);
     return NULL;
+}
+
+bool
+databases_is_storing(struct conn *c, struct str database)
+{
+    const struct section_record *r   = sections_find(c->server, SECTION_POLICY, hash64(database));
+    const struct own_publishes   own = server_own_publishes(c->server);
+    return r && (!list_is_empty(&r->unpublished) || own.answered < r->number ||
+                 (r->number != 0 && own.lost >= r->number));
 }
 
 const char *
@@ -102,5 +117,5 @@ databases_create(struct conn *c, struct str database, struct str policy)
     if (is_new && has_right(c, conn_may_publish_some, database))
         snprintf(all->name[all->next++ % CREATED_DATABASES_MAX], CREATED_NAME_BYTES, "%.*s",
                  STR_ARG(database));
-    return policy.n > 0 ? set_default_policy(c, database, policy) : NULL;
+    return policy.p ? set_default_policy(c, database, policy) : NULL;
 }

@@ -19,9 +19,11 @@ struct created_databases {
     uint32_t next;                                            /* the one to replace */
 };
 
-/* Notes the database, and makes `policy` its default unless that is empty.  Returns NULL, or a
+/* Notes the database, and makes `policy` its default unless its p is NULL.  Returns NULL, or a
  * static warning if the default stays as it was. */
 const char *databases_create(struct conn *c, struct str database, struct str policy);
+/* Returns true while the database's default policy is in force here, but not on disk yet. */
+bool databases_is_storing(struct conn *c, struct str database);
 /* Fills `out` with the databases that the client may read or write, in the form of the records. The
  * first entry for a database counts, and its policy may be empty. */
 struct str databases_list(struct conn *c, struct buf *out);

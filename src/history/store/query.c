@@ -239,7 +239,7 @@ choose_topic(struct statistics_query *q, int64_t id)
         (s->query.need == NEEDS_NAMES && may_have_deleted_names(t)))
         return;
     struct claim            *claim = planner_claim(&s->planner, t->name, id);
-    const struct held_topic *held  = held_find(&s->held, source_series_name(s, t->name));
+    const struct held_topic *held  = source_find_held(s, t->name);
     claim->kept_from_ms            = trim_kept_from(q->part.st, t, t->name);
     leave_to_log(&s->planner, &q->part.st->state, claim->kept_from_ms, t->rule.keep_ms);
     s->planner.has_all_topics |= !s->renames && str_eq(s->query.filter, t->name);

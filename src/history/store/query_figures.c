@@ -216,7 +216,7 @@ find_column(const struct query_part *p, struct str path)
 static bool
 wants_field(const void *part, struct str path)
 {
-    return find_column(part, path) != NULL;
+    return find_column(part, path) || query_part_needs_all_fields(part);
 }
 
 static void

@@ -207,9 +207,10 @@ is_field_of(const void *series, struct str path)
 static void
 count_joined_readings(struct query_part *p, const struct kept_series *other, struct split_row *row)
 {
-    struct scan scan  = {row->times, {is_field_of, other}, .held = p->scan.held};
-    uint64_t    count = 0;
-    double      sum   = 0;
+    struct scan scan = {
+        row->times, {is_field_of, other}, .held = source_find_held(p->source, p->twin->topic)};
+    uint64_t count = 0;
+    double   sum   = 0;
     for (; scan_next(p->st, other->topic, &scan); p->work += WINDOW_WORK)
         for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
              s++)
@@ -235,7 +236,8 @@ yields_to_twin(struct query_part *p, const struct kept_series *own, struct split
     const int64_t            hour  = time_index(row->times.from, HOUR_MS);
     const struct kept_topic *t     = catalog_topic_by_id(p->st, p->twin->id);
     struct kept_series      *other = t ? catalog_series(p->st, t, own->field) : NULL;
-    if (!other || !query_part_has_valid_rows(other, row_span(HOURS, hour)))
+    if (!other || !query_part_has_valid_rows(other, row_span(HOURS, hour)) ||
+        !source_shows_field(p->source, t->name, own->field, row->times.from))
         return false;
     rows_flush_series(p->st, other);
     const struct summary a = rows_get(p->st, HOURS, own, hour),
@@ -318,7 +320,7 @@ static bool
 wants_field(const void *part, struct str path)
 {
     const struct query_part *p = part;
-    return find_column(p, path, 0) ||
+    return find_column(p, path, 0) || query_part_needs_all_fields(p) ||
            (p->mode == PART_SAMPLES && feed_find_field(p->feed, path) != SERIES_NO_FIELD);
 }
 
@@ -469,12 +471,14 @@ add_column(struct query_part *p, struct kept_series *s)
 static const struct claim *
 find_active_twin(const struct query_part *p)
 {
+    uint8_t             room[TOPIC_BYTES_MAX];
     const struct claim *twin =
-        planner_find_claim(&p->source->planner, source_find_twin(p->source, p->claim->topic));
+        planner_find_claim(&p->source->planner, source_find_twin(p->source, p->claim->topic, room));
     struct kept_topic *t = twin ? catalog_topic_by_id(p->st, twin->id) : NULL;
     if (!t)
         return NULL;
-    bool is_active = p->scan.held && span_meets(p->scan.held->times, p->period);
+    const struct held_topic *held      = source_find_held(p->source, t->name);
+    bool                     is_active = held && span_meets(held->times, p->period);
     SERIES_EACH (s, t)
         is_active |= span_meets(series_days(s), p->period);
     KINDS_EACH (k, t)
@@ -495,7 +499,7 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
         ids_unite(&p->seen, &p->st->seen);
     }
     claim->samples_until_ms = t->samples_until_ms != 0 ? t->samples_until_ms : FAR_MS;
-    p->scan.held            = held_find(&p->source->held, source_series_name(p->source, t->name));
+    p->scan.held            = source_find_held(p->source, t->name);
     if (f->fold->find_needed_ns) {
         const struct span ns = f->fold->find_needed_ns(f->fold->ctx, f->leg.to);
 

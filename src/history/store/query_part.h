@@ -56,6 +56,12 @@ bool query_part_has_valid_rows(const struct kept_series *s, struct span hour);
 /* Returns false if the sample does not count, or is left to the log, which supplies no imports. */
 bool query_part_take_sample(struct query_part *p, const struct kept_topic *t,
                             const struct sample *s);
+/* The legs of a renamed twin may each join the same sample, and only one copy stays. */
+static inline bool
+query_part_needs_all_fields(const struct query_part *p)
+{
+    return p->twin && p->feed->renames;
+}
 /* Reads the rows.  The part may be over at once. */
 void query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim,
                       struct kept_topic *t, struct span period);

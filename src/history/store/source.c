@@ -68,42 +68,98 @@ source_restart(struct source *s)
 
 /* ---- twins ---- */
 
-/* The readings of a renamed topic may belong to another series, or have another unit. */
 struct str
-source_find_twin(const struct source *s, struct str topic)
+source_find_twin(const struct source *s, struct str topic, uint8_t *room)
 {
-    const struct str twin =
-        s->query.find_twin ? s->query.find_twin(s->query.twin_ctx, topic) : STR("");
-    return twin.n == 0 || source_feeds(s, topic).renames || source_feeds(s, twin).renames ? STR("")
-                                                                                          : twin;
+    return s->query.find_twin
+               ? s->query.find_twin(s->query.twin_ctx, topic, s->renames ? room : NULL)
+               : STR("");
 }
 
 struct str
 source_series_name(const struct source *s, struct str topic)
 {
-    const struct str twin = source_find_twin(s, topic);
+    const struct str twin = source_find_twin(s, topic, NULL);
     return twin.n > 0 && str_compare(twin, topic) < 0 ? twin : topic;
+}
+
+static bool
+are_held_apart(const struct source *s, struct str topic, struct str twin)
+{
+    return twin.n > 0 && (source_feeds(s, topic).renames || source_feeds(s, twin).renames);
+}
+
+static struct str
+find_held_name(const struct source *s, struct str topic)
+{
+    const struct str name = source_series_name(s, topic);
+    return are_held_apart(s, topic, name) ? topic : name;
+}
+
+const struct held_topic *
+source_find_held(const struct source *s, struct str topic)
+{
+    return held_find(&s->held, find_held_name(s, topic));
+}
+
+bool
+source_shows_field(const struct source *s, struct str topic, struct str path, int64_t ms)
+{
+    for (struct feed f = source_feeds(s, topic); feed_next(&f, span_around(ms, 1));)
+        if (feed_find_field(&f, path) != SERIES_NO_FIELD)
+            return true;
+    return false;
 }
 
 /* Returns the times that the statistics answer for, and in which the fold may have got samples. */
 static struct span
 find_claimed_times(const struct source *s, struct str topic, const struct claim *own)
 {
-    const struct str    twin    = source_find_twin(s, topic);
-    const struct claim *claim[] = {own, twin.n > 0 ? planner_find_claim(&s->planner, twin) : NULL};
-    struct span         times   = {FAR_MS, -FAR_MS};
-    for (int i = 0; i < 2; i++)
-        if (claim[i])
-            times = (struct span){time_min(times.from, claim[i]->kept_from_ms),
-                                  time_max(times.until, claim[i]->samples_until_ms)};
+    uint8_t             room[TOPIC_BYTES_MAX];
+    const struct str    twin  = source_find_twin(s, topic, room);
+    const struct claim *other = twin.n > 0 ? planner_find_claim(&s->planner, twin) : NULL;
+    struct span times = {own ? own->kept_from_ms : FAR_MS, own ? own->samples_until_ms : -FAR_MS};
+    if (other)
+        times.until = time_max(times.until, other->samples_until_ms);
+    if (other && !are_held_apart(s, topic, twin))
+        times.from = time_min(times.from, other->kept_from_ms);
     return times;
+}
+
+static void
+hide_replaced_readings(const struct source *s, struct sample *old, struct str twin,
+                       const struct sample *point)
+{
+    for (struct reading *r = old->reading; r < old->reading + old->count; r++)
+        for (uint32_t i = 0; i < point->count && !r->is_hidden; i++)
+            r->is_hidden = str_eq(point->reading[i].field, r->field) &&
+                           source_shows_field(s, twin, r->field, point->ms);
+}
+
+/* Hides the readings of a sorted list for which the answer has a later point of the packed twin. */
+static void
+hide_replaced_samples(const struct source *s, struct samples *list, const struct held_topic *twin)
+{
+    struct scan scan = {.times = {list->at->ms, list->at[list->count - 1].ms + 1}, .held = twin};
+    size_t      earlier_count = 0;
+    while (scan_next(NULL, NULL, &scan))
+        for (size_t i = 0; i < scan.samples.count; i++) {
+            const struct sample *point = &scan.samples.at[i];
+            while (earlier_count < list->count &&
+                   sample_compare(&list->at[earlier_count], point) < 0)
+                earlier_count++;
+            for (size_t k = earlier_count;
+                 k > 0 && list->at[k - 1].ms == point->ms && list->at[k - 1].ns == point->ns; k--)
+                hide_replaced_readings(s, &list->at[k - 1], twin->name, point);
+        }
+    scan_fini(&scan);
 }
 
 static struct held_topic *
 keep_sample(struct source *s, struct held *h, struct str topic, const struct sample *sample)
 {
     const struct query_room *room = s->fold->room;
-    struct held_topic       *t    = held_add(h, source_series_name(s, topic), sample);
+    struct held_topic       *t    = held_add(h, find_held_name(s, topic), sample);
     if (h->loose_bytes > LOOSE_BYTES_MAX ||
         (room && h->loose_bytes > room->pool->bytes / LOOSE_SHARES))
         held_pack(h);
@@ -306,8 +362,14 @@ feed_held(struct source *s, struct held *h, bool is_merged)
 {
     size_t work = 0;
     for (; h->unfed && !s->fold->is_stopped && work < FED_AT_ONCE; work++) {
-        struct held_topic *t    = h->unfed;
-        struct samples    *list = &t->loose;
+        struct held_topic       *t    = h->unfed;
+        struct samples          *list = &t->loose;
+        uint8_t                  room[TOPIC_BYTES_MAX];
+        const struct str         name = source_find_twin(s, t->name, room);
+        const struct held_topic *twin =
+            are_held_apart(s, t->name, name) ? held_find(h, name) : NULL;
+        if (twin && twin->loose.count > 0)
+            held_pack(h);
         if (t->blocks.n > 0) {
             const struct span claimed =
                 find_claimed_times(s, t->name, planner_find_claim(&s->planner, t->name));
@@ -321,6 +383,8 @@ feed_held(struct source *s, struct held *h, bool is_merged)
             samples_sort(list);
             samples_hide(list);
         }
+        if (twin && list->count > 0)
+            hide_replaced_samples(s, list, twin);
         for (struct feed f = source_feeds(s, t->name); list->count > 0 && feed_next(&f, t->times);)
             feed_samples(&f, list->at, list->count);
         work += list->count;

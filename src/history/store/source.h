@@ -15,6 +15,9 @@
  * Two *twins* are topics that form one series, so a point of one replaces a point of the other.
  * Their samples are held under one name.  On a day that both twins have, the statistics *join* the
  * samples of both instead of using rows, and the fold gets them at the end of that day.
+ * If either twin is renamed, their readings may appear under different names, or with different
+ * factors.  Their samples are then held *apart*, and the replaced readings are hidden while
+ * feeding.
  *
  * history/server/series_source.h runs these steps on the broker's threads. */
 #ifndef HISTORY_STORE_SOURCE_H
@@ -59,8 +62,12 @@ void source_restart(struct source *s);
 /* Counts the memory of the source, with this much more. */
 void source_take_room(struct source *s, size_t bytes);
 
-/* Returns an empty text if the topic has no twin. */
-struct str source_find_twin(const struct source *s, struct str topic);
+/* Returns an empty text if the topic has no twin.  `room` is as for the query's find_twin(). */
+struct str source_find_twin(const struct source *s, struct str topic, uint8_t *room);
+/* Returns the held samples of the topic, which may include those of its twin, or NULL. */
+const struct held_topic *source_find_held(const struct source *s, struct str topic);
+/* Returns true if some feed of a topic that is being read passes this field on at this time. */
+bool source_shows_field(const struct source *s, struct str topic, struct str path, int64_t ms);
 /* Returns the topic, or the one name that stands for it and its twin. */
 struct str source_series_name(const struct source *s, struct str topic);
 void source_join(struct source *s, struct str topic, const struct sample *samples, size_t count);

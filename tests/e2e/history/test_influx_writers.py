@@ -250,6 +250,46 @@ def test_copies_count_once_if_only_one_name_has_lost_its_readings(cluster, messa
 
 
 @pytest.mark.ci
+@pytest.mark.parametrize("kept", ["readings", "rows", "messages"])
+def test_a_point_under_both_names_counts_once_after_a_rename(cluster, kept):
+    broker = cluster.make(1)[0] if kept == "messages" else start(cluster)
+    result(broker, "CREATE DATABASE home WITH NAME year")
+    for policy, steps in ("year", range(18)), ("", range(9, 30)):
+        keys = "old", "tag,k=a", "field", "unit", "merged"
+        lines = "\n".join(f"{key} v={i + 1} {OLD + 600 * i}" for key in keys for i in steps)
+        write(broker, lines, f"db=home&precision=s&rp={policy}")
+    if kept == "rows":
+        drop_single_readings(broker)
+    for old, new, more in (
+        ("year/old", "year/new", {}),
+        ("autogen/old", "autogen/new", {}),
+        ("autogen/tag/k=a", "autogen/tag/k=b", {}),
+        ("year/field#v", "year/field#w", {}),
+        ("autogen/field#v", "autogen/field#w", {}),
+        ("year/unit", "year/unit", {"factor": 10}),
+        ("autogen/unit", "autogen/unit", {"factor": 10}),
+        ("year/merged", "autogen/merged", {}),
+    ):
+        rename = {"from": f"$influx/home/{old}", "to": f"$influx/home/{new}", "at": at(0).strip("'"), **more}
+        answer = broker.http("POST", "/renames?" + urllib.parse.urlencode(rename))
+        assert answer.status < 300, answer.body
+    for name, field, factor in (
+        ("new", "v", 1),
+        ("tag", "v", 1),
+        ("field", "w", 1),
+        ("unit", "v", 10),
+        ("merged", "v", 1),
+    ):
+        assert select(broker, f"SELECT count({field}), sum({field}) FROM {name}") == [[0, 30, 465 * factor]], name
+        [[_, increase]] = select(broker, f"SELECT increase({field}) FROM {name} WHERE time >= {OLD}s")
+        assert kept == "rows" or increase == 28 * factor  # no meter counts across the boundary of a rename
+    assert select(broker, "SELECT count(v) FROM tag WHERE k = 'b'") == [[0, 21]]
+    if kept != "rows":
+        write(broker, f"old v=99 {OLD + 6000}", "db=home&precision=s&rp=year")
+        assert values(broker, "new") == [*range(1, 11), 99, *range(12, 31)]
+
+
+@pytest.mark.ci
 def test_an_export_omits_values_that_the_other_name_has_replaced(cluster):
     broker = start(cluster)
     result(broker, "CREATE DATABASE home WITH NAME year")
@@ -281,6 +321,7 @@ def test_default_policies_have_a_limit(broker):
     change = "ALTER RETENTION POLICY month ON d0 DEFAULT"
     assert 'changed from "year" to "month"' in result(broker, change)["messages"][0]["text"]
     assert "messages" not in result(broker, change)
+    assert "name is empty" in result(broker, 'ALTER RETENTION POLICY "" ON d0 DEFAULT')["messages"][0]["text"]
 
 
 @pytest.mark.long

@@ -3,6 +3,7 @@
 #include "sim/whole/scenarios/kit.h"
 
 #define SETTING "[topic \"$influx/db/#\"]\nmessages = no\n"
+#define WARNING "results.0.messages.0.text"
 
 enum { COMMIT_MS = 360000 }; /* the statistics commit, and tell each other, within this time */
 
@@ -107,6 +108,70 @@ SCENARIO(the_log_protects_a_bulk_of_points_for_half_an_hour)
     world_run_for(25 * 60000);
     expect_text(count_writes(A), "0");
     expect_text(sum_at(A), "4900");
+}
+
+SCENARIO(a_deletion_in_a_bulk_survives_a_power_cut)
+{
+    start_with(1, SETTING);
+    for (int round = 0; round < 3; round++) {
+        write_bulk(round);
+        expect_text(sum_at(A), "2450");
+        ask(A, "DELETE /topics/$influx/db/autogen/m?dry-run=1", "id");
+        world_run_for(1000); /* lines without a time would replace those of the same second */
+        write_bulk(round + 3);
+        expect_text(sum_at(A), "4900");
+        ask(A, "DELETE /topics/$influx/db/autogen/m", "id");
+        if (round > 0)
+            expect_text(sum_at(A), "");
+        if (round < 2) {
+            machine_cut_power(A);
+            start_broker(A);
+        }
+        world_run_for(15000);
+        expect_text(ask(A, "GET /deletions", "brokers.0.state"), "erased");
+        expect_text(sum_at(A), "");
+        expect_text(
+            ask(A, "GET /query?db=db&q=SELECT+sum(v)+FROM+n", "results.0.series.0.values.0.1"),
+            text_of("%d", 1000 * (round + 1)));
+    }
+}
+
+SCENARIO(a_deletion_warns_of_an_unreachable_member)
+{
+    const char *drop = "POST /query?db=db&q=DROP+MEASUREMENT+m";
+    start_with(2, SETTING);
+    write_lines(A, "n v=1");
+    expect_text(ask(A, drop, WARNING), "");
+    net_isolate(1 << B);
+    write_lines(B, "m v=1");
+    world_run_for(30000);
+    expect_that(strstr(ask(A, drop, WARNING), "is unreachable"));
+    net_heal_all();
+    await_cluster();
+    await_sum(A, "1");
+    expect_text(ask(A, drop, WARNING), "");
+    await_sum(B, "");
+}
+
+SCENARIO(a_default_policy_is_on_disk_before_its_answer)
+{
+    const char *change = "POST /query?q=CREATE+DATABASE+db+WITH+NAME+month";
+    start_with(1, SETTING);
+    disk_set_slow(A, 1000, 0);
+    expect_text(ask(A, "POST /query?q=CREATE+DATABASE+db+WITH+NAME+year", WARNING), "");
+    machine_cut_power(A);
+    disk_set_slow(A, 0, 0);
+    start_broker(A);
+    await_cluster();
+    expect_text(
+        ask(A, "GET /query?db=db&q=SHOW+RETENTION+POLICIES", "results.0.series.0.values.1.0"),
+        "year");
+
+    disk_set_full(A, true);
+    struct request *r = http_begin(A, change, "");
+    world_run_for(11000);
+    expect_that(strstr(member_of(r, WARNING), "repeat the statement"));
+    hang_up(r);
 }
 
 SCENARIO(a_write_stays_until_every_member_has_committed_it)
