@@ -25,6 +25,7 @@ history_render_status(const struct server *s, struct buf *out)
         render_string(out, "warning", str_of(r.warning));
     render_count(out, "series", r.status.series_count);
     render_count(out, "bytes", r.status.file_bytes);
+    render_count(out, "disk_bytes", r.status.disk_bytes);
     render_count(out, "lag", r.lag);
     render_count(out, "lag_ms", r.lag_ms);
     render_count(out, "missed", r.status.missed);

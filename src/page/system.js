@@ -51,14 +51,14 @@ function describeStatistics(statistics) {
 async function look(signal) {
   find("system-note").hidden = rights.monitor;
   find("system-parts").hidden = !rights.monitor;
-  const {intervals, forecast, statisticsBytes} = rights.monitor ? await readRates(signal).catch(() => ({})) : {}; // a broker of an older release has no rates
+  const {intervals, forecast, otherBytes} = rights.monitor ? await readRates(signal).catch(() => ({})) : {}; // a broker of an older release has no rates
   find("figures").hidden = !intervals;
   find("disk").hidden = !forecast;
   if (!intervals) return;
   published.show(intervals.map(one => 1000 * one.publishes / one.length_ms));
   delivered.show(intervals.map(one => 1000 * one.deliveries / one.length_ms));
   connections.show(intervals.map(one => one.connections));
-  size.show(intervals.map(one => one.file_bytes + statisticsBytes));
+  size.show(intervals.map(one => one.file_bytes + otherBytes));
   if (!forecast) return;
   const statistics = cluster?.statistics;
   find("disk-share").value = forecast.share;

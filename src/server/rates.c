@@ -36,6 +36,7 @@ render_disk(const struct server *s, struct buf *out)
              (unsigned long long)(free_bytes > c->disk_reserve ? free_bytes - c->disk_reserve : 0),
              (unsigned long long)c->retention,
              (unsigned long long)config_quota_bytes(c->retention_bytes, s->counters.disk_bytes));
+    render_count(out, "wal_bytes", s->counters.wal_bytes);
     if (s->rates.backup_time.ms > 0)
         render_time(out, "backup_time", s->rates.backup_time);
     buf_sayf(out, "}");

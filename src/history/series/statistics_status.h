@@ -35,6 +35,7 @@ struct statistics_status {
     enum err    failure;      /* OK, or why the statistics pause */
     bool        is_repairing; /* they apply a deletion, or copy the rows of a damaged file */
     uint64_t    series_count, file_bytes, block_bytes, damaged_blocks;
+    uint64_t    disk_bytes;      /* the file with its free pages, and its WAL */
     uint64_t    readings_days;   /* for how long the limits will keep single readings */
     bool        is_rereading;    /* they build blocks from the log */
     bool        is_refilling;    /* as the settings last said, also before a restart */

@@ -7,10 +7,12 @@
 #include "base/varint.h"
 #include "core/topics/deletions.h"
 #include "core/types/vector.h"
+#include "io/portable.h"
 #include "store/store_foreign.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -697,12 +699,15 @@ statistics_status(const struct statistics *st)
     int read_pages = 0, unused;
     if (st->db)
         sqlite3_db_status(st->db, SQLITE_DBSTATUS_CACHE_MISS, &read_pages, &unused, 0);
+    char wal[PATH_MAX + sizeof "-wal"];
+    snprintf(wal, sizeof wal, "%s-wal", st->path);
     struct statistics_status status = {
         .room            = st->forecast.room,
         .failure         = st->failure,
         .is_repairing    = st->repair.phase != REPAIR_NONE || st->damaged,
         .series_count    = st->fields.count,
         .file_bytes      = (uint64_t)st->file_bytes,
+        .disk_bytes      = portable_file_bytes(st->path) + portable_file_bytes(wal),
         .missed          = (uint64_t)st->state.missed,
         .refused         = st->refused,
         .counted_ms      = st->state.counted_ms,

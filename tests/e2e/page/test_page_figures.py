@@ -1,20 +1,22 @@
 """The numbers that the web UI saves, and those of named meters and of the disk (docs/operation/PAGE.md), in a browser."""
 
 import json
+import os
+import re
 import subprocess
 
 import pytest
 
 from support import charts
 from support.browser_page import Page, save_table
-from support.cluster import BIN, clean_env
+from support.cluster import BIN, clean_env, wait_for
 from support.house import RETAIN
 
 pytestmark = pytest.mark.long
 
 
 def test_downloads_have_true_readings_and_the_disk_counts_them(cluster, tmp_path):
-    """Broken if an average is saved as a minimum, a reading is rounded, lost or repeated, or the statistics take no room."""
+    """Broken if an average is saved as a minimum, a reading is rounded, lost or repeated, or a file takes no room."""
     [broker] = cluster.make(1, args=["--readings", "10y"])
     start = charts.midnight(2)
     readings = [(start, 10), (start + 450, 30.123456789), *((start + 900 + i / 2, i) for i in range(20001))]
@@ -32,13 +34,14 @@ def test_downloads_have_true_readings_and_the_disk_counts_them(cluster, tmp_path
         page.wait("#card-disk", "No backup is recorded")
         subprocess.run([BIN, "backup", "--data", broker.data, tmp_path / "copy"], env=clean_env(), check=True)
         page.wait("#card-disk", "Last backup")
-        use, log, statistics = page(
-            """return page.evaluate(async () => {
-            const {forecast, disk, statisticsBytes} = await (await import('/page/disk.js')).readRates();
-            return [forecast.use, disk.file_bytes, statisticsBytes] })"""
-        )
-        assert statistics > 10000 and use.split()[1] == "KB"
-        assert float(use.split()[0]) == pytest.approx((log + statistics) / 1000, abs=1)
+
+        def shows_all_files():
+            number, unit = re.search(r"([\d.]+) (KB|MB) used", page.text("#card-disk")).groups()
+            names = ("broker.db", "broker.db-wal", "statistics.db", "statistics.db-wal")
+            size = sum(os.path.getsize(os.path.join(broker.data, name)) for name in names)
+            return abs(float(number) - size / {"KB": 1e3, "MB": 1e6}[unit]) <= (0.06 if "." in number else 0.6)
+
+        wait_for(shows_all_files, 60, "the size of both databases and their WALs")
 
 
 def test_charts_and_tiles_follow_the_owner(broker):

@@ -122,6 +122,7 @@ static const struct api_field statistics[] = {
      "a lowered limit will remove rows, a damaged file is kept, or room is short"},
     {"series", "integer", ""},
     {"bytes", "integer", "the size of their file"},
+    {"disk_bytes", "integer", "the same with its free pages and its WAL"},
     {"lag", "integer", "stored messages that are not counted yet"},
     {"lag_ms", "integer", "by how much time the count lags"},
     {"missed", "integer", "messages that were gone before they were counted"},
@@ -538,6 +539,7 @@ static const struct api_field disk[] = {
     {"free_bytes", "integer", "the free space beyond disk-reserve"},
     {"retention_ms", "integer", "the option retention; 0 means for ever"},
     {"retention_bytes", "integer", "the option retention-bytes; 0 means no limit"},
+    {"wal_bytes", "integer", "the size of broker.db-wal"},
     {"backup_time?", "time", "when 'hearsay backup' last copied this broker's data"},
     {0},
 };
