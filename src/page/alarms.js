@@ -222,7 +222,7 @@ class Card {
    * @param {boolean} exists
    * @param {Mute[]} mutes
    */
-  paintActions(section, exists, mutes) {
+  #paintActions(section, exists, mutes) {
     const key = JSON.stringify([section?.version, exists, mutes, rights.admin, part("obstacle").hidden]);
     if (key === this.actionsKey) return;
     this.actionsKey = key;
@@ -300,7 +300,7 @@ class Card {
       ...describeRule(section),
     ]);
     this.element.hidden = !exists && !this.episodes.some(one => one.until > now() - STRIP_DAYS * DAY_MS);
-    this.paintActions(section, exists, mutes);
+    this.#paintActions(section, exists, mutes);
     this.paintPast();
   }
 }

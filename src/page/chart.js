@@ -96,7 +96,7 @@ export class Chart {
   constructor(sources, range, {onZoom, unit} = {}) {
     Object.assign(this, {sources, range, unit, tracks: [], run: new AbortController()});
     this.series = sources.map(source => new Series(source, range, this.run.signal));
-    this.plot = new Plot(time => this.paintValues(time), onZoom && ((since, until) => onZoom(fixedRange(since, until))));
+    this.plot = new Plot(time => this.#paintValues(time), onZoom && ((since, until) => onZoom(fixedRange(since, until))));
     this.caption = make("p", "caption note");
     this.notes = make("p", "empty", "Loading…");
     this.doubts = make("div", "doubts");
@@ -138,9 +138,9 @@ export class Chart {
       unit: this.unit ? ` ${visible(this.unit)}` : unitOf(track.topic, track.field)}));
     for (const track of tracks) if (track.isEnergy) Object.assign(track, asEnergy(track));
     const names = JSON.stringify(tracks.map(track => [track.name, track.kind]));
-    if (names !== this.names) this.legend.replaceChildren(...tracks.map((track, i) => this.legendRow(track, i)));
+    if (names !== this.names) this.legend.replaceChildren(...tracks.map((track, i) => this.#legendRow(track, i)));
     Object.assign(this, {tracks, names, since, until});
-    this.paintDoubts();
+    this.#paintDoubts();
     // A bar covers its whole step, so the axis reaches from the first one's start to the last one's end.
     const meters = tracks.filter(track => track.kind === "meter");
     this.plot.show({tracks, since: Math.min(since, ...meters.map(track => track.points[0].time)),
@@ -148,14 +148,14 @@ export class Chart {
   }
 
   /** Names the remedy for each doubtful figure. A tile shows no figure of a line or a strip, and so no doubt about it. */
-  paintDoubts() {
+  #paintDoubts() {
     const doubtful = this.tracks.filter(track => track.whole.doubtful && (track.kind === "meter" || !this.element.closest(".tile")));
-    const notes = doubtful.slice(0, DOUBTS_SHOWN).map(track => make("p", "warning", ...this.describeDoubt(track)));
+    const notes = doubtful.slice(0, DOUBTS_SHOWN).map(track => make("p", "warning", ...this.#describeDoubt(track)));
     if (doubtful.length > DOUBTS_SHOWN) notes.push(make("p", "warning", `${count(doubtful.length)} series are doubtful in all.`));
     if (notes.map(note => note.textContent).join("") !== this.doubts.textContent) this.doubts.replaceChildren(...notes); // a link keeps its focus
   }
 
-  describeDoubt({source, name, unit, whole: {likely_counter: counter, likely_increase: increase, held_ms: heldMs}}) {
+  #describeDoubt({source, name, unit, whole: {likely_counter: counter, likely_increase: increase, held_ms: heldMs}}) {
     if (!counter) {
       const held = heldMs < 2 * DAY_MS ? many(Math.ceil(heldMs / HOUR_MS), "hour") : many(Math.round(heldMs / DAY_MS), "day");
       return [`The figures of ${name} are doubtful: one value counts for about ${held} without a new reading. If the device was off, set “stale-after” in its [topic] section.`];
@@ -165,7 +165,7 @@ export class Chart {
       link(declared, `Show it as a ${counter} counter`), `, or set “counter = ${source.field && `${visible(source.field)}:`}${counter}” in its [topic] section.`];
   }
 
-  legendRow(track, index) {
+  #legendRow(track, index) {
     const name = link(hashOf("topic", track.topic, changed(track.field ? [["field", track.field]] : [], asChanges(this.range))), track.name);
     if (!this.element.closest(".tile")) name.replaceChildren(...breakable(track.name)); // a tile keeps each name on one line
     const row = make("li", `${track.color} as-${track.kind}`, name, make("b"), make("span", "note"), make("span", "note readings"));
@@ -174,7 +174,7 @@ export class Chart {
     return row;
   }
 
-  paintValues(time) {
+  #paintValues(time) {
     const stepMs = Math.min(...this.tracks.map(track => track.stepMs)), write = stepMs >= DAY_MS ? dateOf : dateAndTime;
     const since = Math.min(this.since, ...this.tracks.filter(track => track.period).map(track => track.from));
     const ends = [since, this.until - 1].map(this.until - since > 2 * DAY_MS ? dateOf : ms => dateAndTime(ms).slice(0, -3));

@@ -26,12 +26,12 @@ export class Picture {
   show(cluster) {
     this.last = cluster;
     this.clocks.set(cluster.self.address, cluster.lamport);
-    this.askClocks(cluster);
+    this.#askClocks(cluster);
     this.paint(cluster);
   }
 
   /** Each broker knows its own Lamport clock. */
-  async askClocks(cluster) {
+  async #askClocks(cluster) {
     if (performance.now() - this.asked < CLOCKS_MS) return;
     this.asked = performance.now();
     await Promise.all(cluster.members.filter(m => !m.self).map(async m => {
@@ -42,7 +42,7 @@ export class Picture {
   }
 
   /** Corners of a regular shape, stretched to the room there is. */
-  places(members, width, height) {
+  #places(members, width, height) {
     if (members.length === 1) return [[width / 2, height / 2 - UNDER]];
     const isCrowd = members.length > FEW;
     const longest = Math.max(...members.map(m => nameOf(m).length));
@@ -77,33 +77,33 @@ export class Picture {
     this.list.classList.toggle("unseen", !this.isBare);
     const lines = this.lines(members);
     const shape = JSON.stringify([width, height, lines, members.map(m => [m.address, m.coordinator, stateOf(m)[0]])]);
-    if (shape !== this.shape) this.rebuild(members, this.places(members, width, height), lines, isCrowd);
+    if (shape !== this.shape) this.#rebuild(members, this.#places(members, width, height), lines, isCrowd);
     this.shape = shape;
     members.forEach((m, i) => this.label(this.texts[i], m, cluster, isCrowd));
-    const said = members.map(m => this.sentence(m, cluster));
+    const said = members.map(m => this.#sentence(m, cluster));
     if (this.said === said.join()) return;
     this.said = said.join();
     this.list.replaceChildren(...said.map(text => make("li", "", text)));
   }
 
-  rebuild(members, place, lines, isCrowd) {
+  #rebuild(members, place, lines, isCrowd) {
     const line = ([a, b, linked]) => draw("line", {x1: place[a][0], y1: place[a][1], x2: place[b][0], y2: place[b][1], class: linked ? "" : "cut"});
     const calm = matchMedia("(prefers-reduced-motion: reduce)").matches;
     const rumours = calm ? [] : lines.filter(l => l[2]).slice(0, FEW).map(([a, b], i) => draw("circle", {r: 3, class: "rumour"},
       draw("animateMotion", {dur: "2.6s", begin: `${-i * 0.9}s`, repeatCount: "indefinite", calcMode: "spline", keyTimes: "0;1", keySplines: ".4 0 .6 1",
         path: `M${place[a].join(" ")}L${place[b].join(" ")}`})));
     const circles = members.map((m, i) => draw("circle", {cx: place[i][0], cy: place[i][1], r: isCrowd ? SMALL : RADIUS, class: `${stateOf(m)[0]} ${m.coordinator ? "leads" : ""}`}));
-    this.texts = place.map(at => isCrowd ? this.beside(at) : this.aboveOrBelow(at, members.length));
+    this.texts = place.map(at => isCrowd ? this.#beside(at) : this.#aboveOrBelow(at, members.length));
     this.svg.replaceChildren(...lines.map(line), ...rumours, ...circles, ...this.texts.flat());
   }
 
   /** Three lines of text where no links are. */
-  aboveOrBelow([x, y], count) {
+  #aboveOrBelow([x, y], count) {
     const isAbove = count > 2 && y < this.svg.clientHeight / 2 - 9;
     return [38, 54, 69].map((down, k) => draw("text", {x, y: isAbove ? y - [59, 43, 28][k] : y + down, "text-anchor": "middle"}));
   }
 
-  beside([x, y]) {
+  #beside([x, y]) {
     const off = x - this.svg.clientWidth / 2, isMiddle = Math.abs(off) < 9;
     const [at, top] = isMiddle ? [x, y < this.svg.clientHeight / 2 ? y - 34 : y + 28] : [x + Math.sign(off) * 20, y];
     return [0, 15, 30].map(down => draw("text", {x: at, y: top + down, "text-anchor": isMiddle ? "middle" : off < 0 ? "end" : "start"}));
@@ -121,7 +121,7 @@ export class Picture {
     more.setAttribute("class", "soft");
   }
 
-  sentence(m, cluster) {
+  #sentence(m, cluster) {
     const clock = this.clocks.get(m.address);
     return `${nameOf(m)}: ${stateOf(m)[1]}` + (m.coordinator ? `, coordinator in term ${cluster.epoch}` : "") + (clock === undefined ? "" : `, Lamport clock ${count(clock)}`);
   }

@@ -46,7 +46,7 @@ export class Plot {
     plots.add(this);
 
     const listen = (type, handle) => this.svg.addEventListener(type, event => {
-      if (this.shown) handle(this.timeAt(event.clientX - this.svg.getBoundingClientRect().left), event);
+      if (this.shown) handle(this.#timeAt(event.clientX - this.svg.getBoundingClientRect().left), event);
     });
     const pointAll = time => plots.forEach(plot => plot.pointAt(time));
     listen("pointerdown", (time, event) => {
@@ -66,7 +66,7 @@ export class Plot {
     listen("blur", () => pointAll(undefined));
     listen("keydown", (_, event) => {
       const direction = {ArrowLeft: -1, ArrowRight: 1}[event.key];
-      if (direction) pointAll(this.timeAt(this.x(this.time ?? this.shown.until) + direction * (this.right - this.left) / KEY_STEPS));
+      if (direction) pointAll(this.#timeAt(this.x(this.time ?? this.shown.until) + direction * (this.right - this.left) / KEY_STEPS));
     });
   }
 
@@ -80,7 +80,7 @@ export class Plot {
     return Math.round(10 * (this.left + Math.min(Math.max((time - since) / (until - since), 0), 1) * (this.right - this.left))) / 10;
   }
 
-  timeAt(x) {
+  #timeAt(x) {
     const {since, until} = this.shown;
     return Math.round(since + Math.min(Math.max((x - this.left) / (this.right - this.left), 0), 1) * (until - since - 1));
   }
@@ -101,7 +101,7 @@ export class Plot {
     this.shown.tracks.forEach((track, i) => track.shape.classList.toggle("lit", i === index));
   }
 
-  drawLine(track, y) {
+  #drawLine(track, y) {
     const runs = [], read = track.points.filter(point => point.count > 0); // a step without a value interrupts the line
     track.points.forEach((point, i) => i > 0 && point.time === track.points[i - 1].end ? runs.at(-1).push(point) : runs.push([point]));
     const corners = (run, member) => run.map(point => `${this.x(point.time + track.stepMs / 2)} ${y(point[member])}`);
@@ -113,7 +113,7 @@ export class Plot {
   }
 
   /** The meters of a panel stand side by side within each step. */
-  drawBars(track, y, tracks) {
+  #drawBars(track, y, tracks) {
     const bars = track.points.map(point => {
       const from = this.x(point.time), room = this.x(point.end) - from, gap = room > 5 ? room * 0.2 : 0, width = (room - gap) / tracks.length;
       return `M${from + gap / 2 + tracks.indexOf(track) * width} ${y(0)}V${y(point.value)}h${width.toFixed(2)}V${y(0)}Z`;
@@ -125,24 +125,24 @@ export class Plot {
   }
 
   /** A step in which the state has changed is drawn paler. */
-  drawStrip(track, top) {
+  #drawStrip(track, top) {
     const paths = {on: "", mixed: "", off: ""};
     for (const point of track.points) paths[stateOf(point)] += `M${this.x(point.time)} ${top}H${this.x(point.end)}v${STRIP}H${this.x(point.time)}Z`;
     return [draw("text", {x: this.left, y: top - 6}, track.name), ...Object.entries(paths).map(([name, d]) => draw("path", {class: name, d}))];
   }
 
-  addTrack(track, shapes) {
+  #addTrack(track, shapes) {
     this.drawing.append(track.shape = draw("g", {class: track.color}, ...shapes));
   }
 
-  drawPanel(axes, top, bottom) {
+  #drawPanel(axes, top, bottom) {
     axes.forEach(({tracks, ticks, title}, side) => {
       const y = value => (bottom - (value - ticks[0]) / (ticks.at(-1) - ticks[0]) * (bottom - top)).toFixed(1);
       const ink = axes.length > 1 && tracks.length === 1 ? `${tracks[0].color} tinted` : "";
       this.drawing.append(draw("text", {class: ink, x: side ? this.width : 0, y: top - 12, "text-anchor": side ? "end" : "start"}, title));
       for (const tick of ticks) this.drawing.append(...side ? [] : [draw("line", {x1: this.left, x2: this.right, y1: y(tick), y2: y(tick)})],
         draw("text", {class: ink, x: side ? this.right + 8 : this.left - 8, y: Number(y(tick)) + 4, "text-anchor": side ? "start" : "end"}, tickText(tick)));
-      for (const track of tracks) this.addTrack(track, track.kind === "meter" ? this.drawBars(track, y, tracks) : this.drawLine(track, y));
+      for (const track of tracks) this.#addTrack(track, track.kind === "meter" ? this.#drawBars(track, y, tracks) : this.#drawLine(track, y));
       for (const limit of this.marks.limits) this.drawing.append(draw("line", {class: "limit", x1: this.left, x2: this.right, y1: y(limit), y2: y(limit)}));
     });
   }
@@ -158,8 +158,8 @@ export class Plot {
     this.svg.classList.toggle("crowded", tracks.filter(track => track.kind === "line").length > BANDS_MAX);
     this.drawing.replaceChildren();
     let y = -12;
-    for (const axes of panels) this.drawPanel(axes, y + TITLE + 8, y += TITLE + 8 + height);
-    for (const track of strips) this.addTrack(track, this.drawStrip(track, (y += TITLE + STRIP) - STRIP));
+    for (const axes of panels) this.#drawPanel(axes, y + TITLE + 8, y += TITLE + 8 + height);
+    for (const track of strips) this.#addTrack(track, this.#drawStrip(track, (y += TITLE + STRIP) - STRIP));
     const top = panels.length > 0 ? TITLE - 4 : y - STRIP;
     const shade = span => `M${Math.min(this.x(span.since), this.right - 2)} ${top}h${Math.max(this.x(span.until) - this.x(span.since), 2)}V${y}H${Math.min(this.x(span.since), this.right - 2)}Z`;
     if (this.marks.spans.length > 0) this.drawing.append(draw("path", {class: "fired", d: this.marks.spans.map(shade).join("")}));

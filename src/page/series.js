@@ -114,7 +114,7 @@ export class Series {
   async update() {
     try {
       if (performance.now() < this.restUntil) return;
-      if (performance.now() >= this.reloadAt || await this.hasNews()) await inTurn(() => this.load());
+      if (performance.now() >= this.reloadAt || await this.#hasNews()) await inTurn(() => this.load());
     } catch (problem) {
       this.note = problem.message;
       this.isForbidden = problem.status === 403;
@@ -127,7 +127,7 @@ export class Series {
     this.reloadAt = 0;
   }
 
-  async hasNews() {
+  async #hasNews() {
     if (!this.cursor) return false;
     const page = await readAfter(this.source.topic, this.cursor, 1, 0, this.signal);
     this.cursor = page.cursor;
@@ -146,14 +146,14 @@ export class Series {
     Object.assign(this, {isForbidden: false, stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
       reloadAt: ended + (isOpen ? Math.min(Math.max(step.ms, BUSY_RELOAD_MS), RELOAD_MS) : RELOAD_MS),
       note: answer.series.length > 0 ? omitted : `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`});
-    this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.trackOf(one, step, from));
+    this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.#trackOf(one, step, from));
   }
 
   /**
    * Each point gets the `value` that is drawn, and the `end` of its step. `lowest` and `highest` are readings: the step's own, or else
    * the one that has held. `min` and `max` bound the shaded band, which also has to contain the average.
    */
-  trackOf({topic, points: raw, ...figures}, step, from) {
+  #trackOf({topic, points: raw, ...figures}, step, from) {
     const {field, as} = this.source, quantity = quantityOf(topic, field), isEnergy = as === "energy", meaning = meaningOf(topic, field);
     const isBinary = raw.every(({min, max, average}) => [min ?? average, max ?? average].every(n => !n || n === 1));
     // The strip of a door is coloured while the door is open, even if its contact then reports 0.

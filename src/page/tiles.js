@@ -58,7 +58,7 @@ class Tile {
    * @param {Snapshot} snapshot
    * @param {Source} source
    */
-  stalenessOf(snapshot, source) {
+  #stalenessOf(snapshot, source) {
     const message = snapshot.messages.get(source.topic);
     const {absence} = conditionOf(source);
     if (absence || !message) return absence;
@@ -73,7 +73,7 @@ class Tile {
    * @param {Source[]} values
    */
   judge(snapshot, values) {
-    const reasons = values.map(value => this.stalenessOf(snapshot, value));
+    const reasons = values.map(value => this.#stalenessOf(snapshot, value));
     const staleness = reasons.includes("") ? "" : (reasons[0] ?? "");
     const ailments = values.flatMap((value, i) => {
       const words = [conditionOf(value).alert, !staleness && reasons[i]].filter(Boolean).join(", ");
