@@ -5,9 +5,9 @@ import {dateParts} from "./words.js";
 
 const STEPS_MS = [1000, 5000, 15000, ...[1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map(n => n * MINUTE_MS), DAY_MS, 2 * DAY_MS, 3 * DAY_MS, 7 * DAY_MS, 14 * DAY_MS];
 const STEPS_MONTHS = [1, 2, 3, 6, 12, 24, 60, 120, 600];
-const exact = new Intl.NumberFormat("en", {maximumSignificantDigits: 12});
+let exact; // the first use of Intl is slow, so only a chart makes it
 
-export const tickText = value => Math.abs(value) >= 1e12 ? value.toExponential(2) : exact.format(value + 0);
+export const tickText = value => Math.abs(value) >= 1e12 ? value.toExponential(2) : (exact ??= new Intl.NumberFormat("en", {maximumSignificantDigits: 12})).format(value + 0);
 
 /** Returns `intervals` + 1 round values that enclose the given ones. Two axes with as many intervals can share their grid lines. */
 export function valueTicks(min, max, intervals) {

@@ -6,33 +6,40 @@ import {readValues} from "./messages.js";
 export const TOPICS_MAX = 200000;
 const PART = 10000, AGAIN_MS = 5000, AGAIN_MS_EACH = 1;
 
-const newNode = (name, path, parent) => ({name, path, parent, children: new Map(), messages: 0, topicCount: 0, own: 0, level: parent ? parent.level + 1 : 0});
+let round = 0, loading, loadedAt = -Infinity;
+
+const newNode = (name, path, parent) => ({name, path, parent, children: [], messages: 0, topicCount: 0, own: 0, isTopic: false, round, lsn: 0});
 
 /** A node is a level. `messages` and `topicCount` include its subtree. If `isTopic`, it has `own` messages, and the newest at `lsn`. */
 export const root = newNode("", "", undefined);
 export const topics = new Map(); // path -> node
+const branches = new Map(); // path -> node, for the nodes with children
 export let total = 0;
-let round = 0, loading, loadedAt = -Infinity;
 
-function add({topic, messages, newest_lsn: lsn}) {
-  let node = topics.get(topic);
-  if (!node) {
-    node = root;
-    for (const name of topic.split("/")) {
-      if (!node.children.has(name)) {
-        node.children.set(name, newNode(name, node === root ? name : `${node.path}/${name}`, node));
-        node.sorted = undefined;
-      }
-      node = node.children.get(name);
-    }
-    for (let up = node; up; up = up.parent) up.topicCount += 1;
-    topics.set(topic, node);
-  }
-  if (messages !== node.own) for (let up = node; up; up = up.parent) up.messages += messages - node.own;
-  Object.assign(node, {isTopic: true, round, own: messages, lsn});
+export const nodeAt = path => branches.get(path) ?? topics.get(path);
+
+/** Creates a node, and the levels above it that are missing. */
+function addNode(path) {
+  const slash = path.lastIndexOf("/"), above = path.slice(0, slash), parent = slash < 0 ? root : nodeAt(above) ?? addNode(above);
+  const node = newNode(path.slice(slash + 1), path, parent);
+  if (parent.children.push(node) === 1 && parent !== root) branches.set(above, parent);
+  parent.sorted = undefined;
+  return node;
 }
 
-/** Removes a topic, and the levels that only it had. */
+function add({topic, messages, newest_lsn: lsn}) {
+  const node = nodeAt(topic) ?? addNode(topic);
+  for (let up = node; up; up = up.parent) {
+    up.messages += messages - node.own;
+    if (!node.isTopic) up.topicCount += 1;
+  }
+  if (!node.isTopic) topics.set(topic, node);
+  node.isTopic = true;
+  node.round = round;
+  node.own = messages;
+  node.lsn = lsn;
+}
+
 function drop(node) {
   topics.delete(node.path);
   for (let up = node; up; up = up.parent) {
@@ -40,10 +47,14 @@ function drop(node) {
     up.topicCount -= 1;
   }
   Object.assign(node, {isTopic: false, own: 0});
-  for (; node.parent && !node.isTopic && node.children.size === 0; node = node.parent) {
-    node.parent.children.delete(node.name);
-    node.parent.sorted = undefined;
-  }
+}
+
+/** Removes the levels that have no topic left. */
+function prune(node) {
+  if (node.children.every(child => child.topicCount > 0)) return;
+  node.children = node.children.filter(child => child.topicCount > 0);
+  node.sorted = undefined;
+  if (node.children.length === 0) branches.delete(node.path);
 }
 
 async function read() {
@@ -56,6 +67,7 @@ async function read() {
     after = answer.topics.at(-1).topic;
   }
   for (const node of topics.values()) if (node.round !== round) drop(node);
+  [root, ...branches.values()].forEach(prune);
   loadedAt = performance.now();
 }
 
@@ -75,21 +87,22 @@ events.addEventListener("removed", expire);
  * Returns a text by which "room 9" sorts before "Room 10", and the broker's own topics last. Digits with a leading zero belong to an id,
  * such as 00a7, and sort as text. A collator would be too slow for 100,000 names.
  */
-export const sortKey = name => name.toLowerCase().replace(/\d+/g, digits => /^0./.test(digits) ? digits : digits.padStart(10, "0")).replace(/^\$/, "\uffff");
+export const sortKey = name => name.toLowerCase().replace(/\d+/g, digits => digits[0] === "0" && digits[1] ? digits : digits.padStart(10, "0")).replace(/^\$/, "\uffff");
 
 export function childrenOf(node) {
-  return node.sorted ??= [...node.children.values()].map(child => [sortKey(child.name), child])
-    .sort(([a], [b]) => a < b ? -1 : Number(a > b)).map(([, child]) => child);
+  return node.sorted ??= node.children.map(child => [sortKey(child.name), child])
+    .sort((a, b) => a[0] < b[0] ? -1 : Number(a[0] > b[0])).map(pair => pair[1]);
 }
 
 /** Returns the filter for a topic and all topics below it. */
-export const filterOf = topic => topics.get(topic)?.children.size > 0 ? `${topic}/#` : topic;
+export const filterOf = topic => topics.get(topic)?.children.length > 0 ? `${topic}/#` : topic;
 
 export const isFilter = text => /[+#]/.test(text);
 
 export function fits(filter, topic) {
+  if (topic[0] === "$" && /^[+#]/.test(filter)) return false;
+  if (filter.endsWith("#") && topic.startsWith(filter.slice(0, -1))) return true; // splitting 100,000 topics is slow
   const want = filter.split("/"), has = topic.split("/");
-  if (/^[+#]/.test(filter) && topic.startsWith("$")) return false;
   for (const [i, level] of want.entries()) {
     if (level === "#") return true;
     if (i >= has.length || (level !== "+" && level !== has[i])) return false;

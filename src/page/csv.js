@@ -5,7 +5,8 @@ import {unitOf} from "./readings.js";
 import {localTime} from "./words.js";
 
 // Where people write decimal commas, their spreadsheets expect semicolons between the cells.
-const hasDecimalComma = (1.5).toLocaleString().includes(",");
+let isComma;
+const hasDecimalComma = () => isComma ??= (1.5).toLocaleString().includes(",");
 const COLUMNS = {line: [["", "value"], [" min", "lowest"], [" max", "highest"]], meter: [[" increase", "value"], [" reading", "last"]],
   energy: [[" energy", "value"]], state: [["", "value"]]};
 
@@ -14,9 +15,9 @@ const quoted = text => `"${text.replace(/[\0-\x1f]/g, " ").replace(/(^|[,;])(?=[
 
 const exactTime = time => localTime(time).replace("T", " ") + new Date(time).toISOString().slice(19, 23);
 /** A reading keeps its digits. Rounding to 15 only removes the noise that a scale adds. */
-const numberText = (n, digits = 15) => typeof n !== "number" ? "" : String(Number.isInteger(n) ? n : Number(n.toPrecision(digits))).replace(".", hasDecimalComma ? "," : ".");
+const numberText = (n, digits = 15) => typeof n !== "number" ? "" : String(Number.isInteger(n) ? n : Number(n.toPrecision(digits))).replace(".", hasDecimalComma() ? "," : ".");
 const figureText = n => numberText(n, Math.max(8, String(Math.trunc(Math.abs(n))).length + 3));
-const lineOf = cells => `${cells.join(hasDecimalComma ? ";" : ",")}\r\n`;
+const lineOf = cells => `${cells.join(hasDecimalComma() ? ";" : ",")}\r\n`;
 const MARK = "\ufeff"; // tells Excel that the file is UTF-8
 
 export function csvOf(tracks) {

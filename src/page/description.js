@@ -137,7 +137,7 @@ export const asWords = id => id.charAt(0).toUpperCase() + id.slice(1).replaceAll
 /** One topic that the broker refuses would make it refuse the other topics of the same request, too. */
 export const isValidFilter = remembering(
   topic =>
-    utf8.encode(topic).length <= 512 &&
+    (3 * topic.length <= 512 || utf8.encode(topic).length <= 512) && // encoding is slow
     topic.isWellFormed() &&
     topic.split("/").length <= 32 &&
     !/^\$hearsay|[\0-\x1f\x7f-\x9f]|[^/][+#]|\+[^/]|#./su.test(topic),

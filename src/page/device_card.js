@@ -1,14 +1,13 @@
 // The card of a device: its values, and what is wrong with it. The view Devices and a device's page both show it.
 
 import {watches} from "./alarm_states.js";
-import {hashOfChart} from "./chart.js";
 import {absenceAt} from "./devices.js";
 import {hashOfDevice} from "./directory.js";
 import {editNames} from "./name_form.js";
 import {isMeter, rankOf} from "./readings.js";
 import {connectionOf, describe, isExpired, isUnchecked, lacksReading, mayAlert, offlineSince} from "./values.js";
 import {shortNameOf, statesAtZeroAndOne, withUnit} from "./values.js";
-import {age, button, count, hashOf, link, make, setText, visible} from "./words.js";
+import {age, button, count, hashOf, inHash, link, make, setText, visible} from "./words.js";
 
 /**
  * @typedef {import("./directory.js").Device} Device
@@ -49,8 +48,8 @@ export function splitValues({values}) {
 function hrefOf(value, isNumber) {
   const {topic, field} = value;
   if (!isNumber && !statesAtZeroAndOne(value)) return hashOf("topic", topic);
-  if (isMeter(topic, field)) return hashOfChart([{topic, field, per: "month"}], {since: "1y"});
-  return hashOfChart([{topic, field}], {since: "1d"});
+  const range = isMeter(topic, field) ? "per=month&since=1y" : "since=1d";
+  return `#charts?topic=${inHash(topic)}${field && `&field=${inHash(field)}`}&${range}`;
 }
 
 export class Card {
@@ -68,6 +67,7 @@ export class Card {
   time = "";
   /** @type {HTMLElement | undefined} */
   #element;
+  #words = "";
 
   /**
    * @param {Device} device
@@ -77,9 +77,13 @@ export class Card {
     this.device = device;
     this.snapshot = snapshot;
     this.topics = [...new Set(device.values.map(value => value.topic))];
-    this.words = [device.name, device.model, device.area, ...this.topics, ...device.values.map(one => one.name)]
-      .join(" ")
-      .toLowerCase();
+  }
+
+  /** @param {string} word in lower case */
+  matches(word) {
+    const {name, model, area, values} = this.device;
+    this.#words ||= [name, model, area, ...this.topics, ...values.map(one => one.name)].join(" ").toLowerCase();
+    return this.#words.includes(word);
   }
 
   /** A card gets its element only when it is shown. */
@@ -203,6 +207,7 @@ export class Card {
       [...new Set([...this.alarms.map(one => `Alarm: ${visible(one.alarm)}`), ...this.alerts])].join(" · "),
     );
     element.classList.toggle("trouble", this.trouble >= 2);
+    element.classList.toggle("mild", this.trouble === 2);
     element.classList.toggle("absent", absence !== "");
     element.classList.toggle("stale", absence === "offline" || absence === "silent");
     for (const row of this.rows) this.#paintRow(row);

@@ -28,7 +28,7 @@ function paintList() {
   const troubled = cards.filter(card => card.trouble > 0);
   if (troubled.length === 0) onlyTrouble.ariaPressed = "false";
   const shown = (onlyTrouble.ariaPressed === "true" ? troubled : cards)
-    .filter(card => words.every(word => card.words.includes(word)))
+    .filter(card => words.every(word => !word || card.matches(word)))
     .sort((a, b) => b.trouble - a.trouble);
   arrange(
     list,

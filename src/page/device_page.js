@@ -51,7 +51,7 @@ function paintAlarms({alarms, topics}) {
     );
   }
   // Only administrators may read the sections. Other users learn of an alarm from its states.
-  for (const name of (!rights.admin && catalog.root.children.get(STATES.slice(0, -1))?.children.keys()) || [])
+  for (const {name} of (!rights.admin && catalog.nodeAt(STATES.slice(0, -1))?.children) || [])
     if (!rows.has(name) && topics.some(one => catalog.topics.has(`${STATES}${name}/${one}`)))
       rows.set(name, rowOf(link("#alarms", visible(name)), "Not on"));
   const none = rights.admin ? "No alarm watches this device." : "No alarm that you may see is on.";

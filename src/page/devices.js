@@ -96,7 +96,8 @@ export function watchSilence() {
  * have passed without one. The topic that was used last is a suspect too, because all may have stopped together.
  */
 async function findSilent() {
-  const [last] = catalog.usedLast(node => !node.path.startsWith("$"), 1);
+  let last = {lsn: -1};
+  for (const node of catalog.topics.values()) if (node.lsn > last.lsn && !node.path.startsWith("$")) last = node;
   const missedTurns = node => node === last ? Infinity : (last.lsn - node.lsn) * node.own / catalog.root.messages;
   const suspects = [...catalog.topics.values()].filter(node => node.own >= SAMPLES_MIN && !node.path.startsWith("$") && !AVAILABILITY.test(node.path) && !isAnnouncement(node.path) && missedTurns(node) >= 2);
   const skipped = suspects.sort((a, b) => b.own - a.own).splice(SUSPECTS_MAX).length;
@@ -108,7 +109,7 @@ async function findSilent() {
 
 function hasSentSince(availability) {
   const node = catalog.topics.get(availability);
-  return node && [node.parent, ...node.parent.children.values()].some(other => other.isTopic && other.lsn > node.lsn && !/\/(set|get|cmd|command)$/.test(other.path));
+  return node && [node.parent, ...node.parent.children].some(other => other.isTopic && other.lsn > node.lsn && !/\/(set|get|cmd|command)$/.test(other.path));
 }
 
 const snapshot = new Snapshot();

@@ -5,10 +5,10 @@
 
 import {events, seesAll} from "./broker.js";
 import * as catalog from "./catalog.js";
-import {binaryStates, isValidTopic, lineOf, makePart, VALUES_MAX} from "./description.js";
+import {isValidTopic, lineOf, makePart, VALUES_MAX} from "./description.js";
 import {isAnnouncement, PREFIX} from "./discovery.js";
-import {guessValue, isBatteryState, pathInWords} from "./guesses.js";
-import {COPIES, describeTopics, makersIdOf} from "./makers.js";
+import {BATTERY_STATE, guessValue, guessValues, isBatteryState, pathInWords} from "./guesses.js";
+import {COPIES, describeByMaker, describeTopics} from "./makers.js";
 import {NAMES} from "./names.js";
 import {entries, matches, revision, samples, survey} from "./survey.js";
 import {hashOf, pause, repeat} from "./words.js";
@@ -83,24 +83,40 @@ const vaguenessOf = value => (value.isRaw ? 2 : value.translate || value.states.
 /** @param {Described} value */
 const topicOf = ({topic}) => matches.get(topic) ?? topic;
 
+/** @type {Map<string, Part>} by id, without those of Home Assistant's discovery */
+let announcedParts = new Map();
+/** @type {import("./makers.js").House} */
+const house = {
+  contentOf: topic => entries.get(topic)?.content,
+  fieldsAt: topic => [...(samples.get(topic)?.fields.keys() ?? [])],
+  partWith: id => announcedParts.get(id),
+};
+
+/**
+ * Returns the values that a topic would gain if its sample had these fields.
+ * @type {(topic: string, fields: string[]) => Described[]}
+ */
+export function foreseeValues(topic, fields) {
+  const unseen = new Map(
+    fields.filter(field => samples.get(topic)?.fields.has(field) === false).map(one => [one, "0"]),
+  );
+  return describeByMaker(topic, unseen, house)?.values ?? guessValues(topic, unseen);
+}
+
 /** Returns what all sources say, in the order of their precedence. */
 function collectParts() {
   const topics = [...entries.keys()].sort();
   const announcedBy = (/** @type {boolean} */ isDiscovery) =>
     topics.filter(topic => topic.startsWith(PREFIX) === isDiscovery).flatMap(topic => entries.get(topic)?.parts ?? []);
   const [parts, others] = [announcedBy(true), announcedBy(false)];
-  const byId = new Map(others.flatMap(part => part.ids.map(id => [id, part])));
-  /** @type {import("./makers.js").House} */
-  const house = {
-    contentOf: topic => entries.get(topic)?.content,
-    fieldsAt: topic => [...(samples.get(topic)?.fields.keys() ?? [])],
-    partWith: id => byId.get(id),
-  };
+  announcedParts = new Map(others.flatMap(part => part.ids.map(id => [id, part])));
   /** @type {Map<string, Part>} */
   const byTopic = new Map();
   for (const part of parts) for (const value of part.values) byTopic.set(topicOf(value), part);
   // A device may use Home Assistant's discovery for only some of its topics.
-  const discovered = new Map([...byTopic].map(([topic, part]) => [makersIdOf(topic, house), part.ids[0]]));
+  const discovered = new Map(
+    [...byTopic].map(([topic, part]) => [describeByMaker(topic, new Map(), house)?.ids[0], part.ids[0]]),
+  );
   const sorted = new Map(
     [...samples].sort(([a], [b]) => Number(COPIES.test(a)) - Number(COPIES.test(b)) || (a < b ? -1 : 1)),
   );
@@ -123,7 +139,7 @@ function collectParts() {
 function groupByDevice(parts) {
   /** @type {Map<string, Device>} */
   const byId = new Map();
-  const places = new Set();
+  const places = new Map(); // the described fields of each topic
   for (const part of parts) {
     const device = part.ids.map(id => byId.get(id)).find(Boolean) ?? {
       ...part,
@@ -134,13 +150,13 @@ function groupByDevice(parts) {
     for (const id of part.ids) if (!byId.has(id)) byId.set(id, device);
     for (const key of /** @type {const} */ (["name", "model", "area"])) device[key] ||= part[key];
     for (const value of part.values) {
-      const place = `${topicOf(value)}#${value.field}`;
+      const topic = topicOf(value);
+      const fields = places.get(topic) ?? places.set(topic, new Set()).get(topic);
       // One announcement may describe topics that the user may read and others. The broker lists only the former.
-      const isReadable = seesAll() || catalog.topics.has(topicOf(value)) || samples.has(value.topic);
-      if (part.isFallback ? places.has(place) : !isReadable) continue;
-      places.add(place);
-      if (device.values.length < VALUES_MAX)
-        device.values.push({device, original: value, ...value, topic: topicOf(value)});
+      const isReadable = seesAll() || catalog.topics.has(topic) || samples.has(value.topic);
+      if (part.isFallback ? fields.has(value.field) : !isReadable) continue;
+      fields.add(value.field);
+      if (device.values.length < VALUES_MAX) device.values.push({...value, topic, device, original: value});
       else omission = `Only ${VALUES_MAX} values of “${device.name}” are examined.`;
     }
   }
@@ -160,8 +176,7 @@ function settleValues(device) {
     });
   const byName = new Map();
   for (const value of device.values) {
-    if (isBatteryState(value.topic, value.field) && value.states.size === 0)
-      Object.assign(value, {quantity: "battery", states: binaryStates("battery", ["low"], [])});
+    if (isBatteryState(value.topic, value.field) && value.states.size === 0) Object.assign(value, BATTERY_STATE);
     const twin = byName.get(value.name) ?? byName.set(value.name, value).get(value.name);
     if (twin.topic !== value.topic && COPIES.test(value.topic)) value.isMinor = true;
     else if (twin.topic !== value.topic && samples.has(value.topic))

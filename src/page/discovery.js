@@ -1,7 +1,7 @@
 // Reads one of Home Assistant's discovery messages, called an *announcement* here. It describes a device, and says for
 // each *value* of the device in which topic and field it is, and what it means.
 
-import {asWords, binaryStates, BLANK_VALUE, isValidField, isValidFilter} from "./description.js";
+import {asWords, binaryStates, BLANK_VALUE, isValidField, isValidFilter, isValidTopic} from "./description.js";
 import {lineOf, parseJson, PATH_MAX, UNIT_MAX} from "./description.js";
 import {remembering} from "./remembering.js";
 import {readTemplate} from "./templates.js";
@@ -55,32 +55,36 @@ const SWITCHES = ["binary_sensor", "switch", "light", "fan", "siren", "humidifie
 const JSON_STATES = ["light", "vacuum"]; // their JSON has the key "state", unless a template says otherwise
 
 export const CONFIG_TOPIC = /^homeassistant\/[^/]+\/[^/]+(\/[^/]+)?\/config$/;
-const OTHER_ANNOUNCEMENTS = [
+const FORMS = [
+  CONFIG_TOPIC,
   /^\$(names|imports)\//,
   /^tasmota\/discovery\//,
   /^shellies\/(.*\/)?announce$/,
   /\/bridge\/(devices|groups|info|definitions|extensions|converters)$/, // Zigbee2MQTT
   /^[^$]*\/\$(?!state$|online$|stats\/|alert\/)/, // the attributes of Homie
 ];
+const ANY_FORM = new RegExp(FORMS.map(form => form.source).join("|"));
 
 /**
  * Returns whether a topic describes devices, in any format. Its numbers are settings or samples, and never readings.
  * @param {string} topic
  */
-export const isAnnouncement = topic => CONFIG_TOPIC.test(topic) || OTHER_ANNOUNCEMENTS.some(form => form.test(topic));
+export const isAnnouncement = topic => ANY_FORM.test(topic);
 
 const expandKey = remembering(key => key.replace(/[^_]+/g, word => WORDS.get(word) ?? word));
 
 /**
- * Returns the keys of an object without abbreviations, and no keys for anything else.
+ * Adds the long form of each abbreviated key to an object, and returns the object. Anything else has no keys.
  * @param {any} object
  * @returns {Keys}
  */
 function expand(object) {
-  /** @type {Keys} */
-  const keys = {};
-  if (typeof object === "object") for (const key in object) if (key !== "__proto__") keys[expandKey(key)] = object[key];
-  return keys;
+  if (!object || typeof object !== "object") return {};
+  for (const key in object) {
+    const long = expandKey(key);
+    if (long !== key) object[long] = object[key];
+  }
+  return object;
 }
 
 /** @param {unknown} content */
@@ -99,6 +103,7 @@ function topicOf(keys, content) {
   return isValidFilter(topic) ? topic : "";
 }
 
+const contentsOf = remembering(text => [text.toLowerCase()]);
 const usableTemplates = remembering(text => readTemplate(text).filter(({field}) => isValidField(field)));
 
 /** @param {unknown} content */
@@ -177,15 +182,14 @@ function readSlot(component, keys, [topicKey, templateKey, slotName, slotQuantit
 function readReach(keys) {
   const single = {topic: keys.availability_topic, value_template: keys.availability_template};
   const hasList = keys.availability && !Object.hasOwn(keys, "availability_topic"); // a component's own topic wins
-  const availability = (hasList ? listOf(keys.availability).map(expand) : [single]).flatMap(
-    (/** @type {Keys} */ one) => {
-      const topic = topicOf(keys, one.topic);
-      const [template] = templatesOf(one.value_template);
-      const online = [lineOf(one.payload_available ?? keys.payload_available ?? "online").toLowerCase()];
-      const offline = [lineOf(one.payload_not_available ?? keys.payload_not_available ?? "offline").toLowerCase()];
-      return topic && template && !/[+#]/.test(topic) ? [{topic, online, offline, ...template}] : [];
-    },
-  );
+  const availability = [];
+  for (const one of /** @type {Keys[]} */ (hasList ? listOf(keys.availability).map(expand) : [single])) {
+    const topic = topicOf(keys, one.topic);
+    const {field, translate} = templatesOf(one.value_template)[0] ?? {};
+    const online = contentsOf(lineOf(one.payload_available ?? keys.payload_available ?? "online"));
+    const offline = contentsOf(lineOf(one.payload_not_available ?? keys.payload_not_available ?? "offline"));
+    if (field !== undefined && isValidTopic(topic)) availability.push({topic, online, offline, field, translate});
+  }
   return {availability, availabilityMode: lineOf(keys.availability_mode) || "latest"};
 }
 
@@ -193,22 +197,25 @@ function readReach(keys) {
  * Throws an error that says why the announcement cannot be used.
  * @param {string} topic one that matches CONFIG_TOPIC
  * @param {string} body
- * @returns {import("./description.js").Part | undefined} nothing if the announcement only removes or migrates components
+ * @returns {import("./description.js").Part[]} none if the announcement only removes or migrates components
  */
 export function readAnnouncement(topic, body) {
   const keys = expand(parseJson(body));
   const device = expand(keys.device);
-  const [, kind, ...path] = topic.split("/").slice(0, -1);
+  const levels = topic.split("/");
+  const kind = levels[1];
   const parts = kind === "device" ? Object.values(keys.components ?? {}) : undefined;
   if (parts && parts.length > COMPONENTS_MAX) throw new Error(`It has more than ${COMPONENTS_MAX} components.`);
-  const kept = parts?.map(expand).filter(part => Object.keys(part).length > 1); // a platform alone removes a component
-  if (kept?.length === 0 || keys.migrate_discovery || keys.migr_discvry) return undefined;
+  // A platform alone removes a component.
+  const kept = parts?.map(expand).filter(part => Object.keys(part).some(key => expandKey(key) !== "platform"));
+  if (kept?.length === 0 || keys.migrate_discovery || keys.migr_discvry) return [];
   // A component inherits the keys of its announcement, but a copy of thousands of them for each would take seconds.
   const components = kept?.map(part => Object.setPrototypeOf(part, keys)) ?? [keys];
-  const values = components.flatMap(own => {
+  const values = [];
+  for (const own of components) {
     const component = parts ? lineOf(own.platform) : kind;
-    return (SLOTS.get(component) ?? USUAL_SLOTS).flatMap(slot => readSlot(component, own, slot));
-  });
+    for (const slot of SLOTS.get(component) ?? USUAL_SLOTS) values.push(...readSlot(component, own, slot));
+  }
   if (values.length === 0 && "state_topic" in keys && !topicOf(keys, keys.state_topic))
     throw new Error("Its state_topic is not a valid topic.");
   const connections = Array.isArray(device.connections) ? device.connections.slice(0, LIST_MAX) : [];
@@ -223,13 +230,14 @@ export function readAnnouncement(topic, body) {
     .map(id => lineOf(id, PATH_MAX))
     .filter(Boolean);
   const {availability, availabilityMode} = values[0] ?? readReach(keys);
-  return {
+  const part = {
     ids: ids.length > 0 ? ids : [topic],
-    name: lineOf(device.name) || (ids.length > 0 ? "" : lineOf(keys.name) || lineOf(path.join(" "))),
-    model: [lineOf(device.manufacturer), lineOf(device.model)].join(" ").trim(),
+    name: lineOf(device.name) || (ids.length > 0 ? "" : lineOf(keys.name) || lineOf(levels.slice(2, -1).join(" "))),
+    model: `${lineOf(device.manufacturer)} ${lineOf(device.model)}`.trim(),
     area: lineOf(device.suggested_area),
     availability,
     availabilityMode,
     values,
   };
+  return [part];
 }

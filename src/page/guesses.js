@@ -34,6 +34,7 @@ const SWITCHES = [
 ];
 const METER_UNITS = new Map(Object.entries({"ENERGY.Total": "kWh", "aenergy.total": "Wh"})); // Tasmota's and Shelly's
 const MINOR = /^(linkquality|rssi|signal|uptime)$/;
+export const BATTERY_STATE = {quantity: "battery", states: binaryStates("battery", ["low"], [])};
 export const ON = ["true", "on", "1", "1.0"];
 export const OFF = ["false", "off", "0", "0.0"];
 
@@ -107,6 +108,7 @@ export function guessValue(topic, field, sample = "50") {
   const kind = kindOf(sample);
   const name = pathInWords(nounOfField(field) ? field.replace(/\.value$/, "") : last);
   const value = {...BLANK_VALUE, topic, field, name, isMinor: isNoise(field) || MINOR.test(noun)};
+  if (isBatteryState(topic, field) && kind !== "switch") return {...value, ...BATTERY_STATE};
   if (kind === "text" || kind === "will") return value;
   if (kind === "opening") return {...value, states: binaryStates("door", ["open"], ["closed", "close"])};
   if (kind === "switch" || (binary && /^[01](\.0)?$|^null$/.test(sample))) {

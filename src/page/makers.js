@@ -246,7 +246,7 @@ const SHELLY_LATER = /^(.+)\/(?:events\/rpc|status\/([a-z]\w*:\d+|sys|wifi|cloud
 function describeShelly(topic, fields, {fieldsAt}) {
   const [, base, rest = ""] = SHELLY_LATER.exec(topic) ?? /^(shellies\/[^/]+)\/(.+)$/.exec(topic) ?? [];
   if (!base || (/^[a-z]+$/.test(rest) && fields.has("") && !base.startsWith("shellies/"))) return undefined;
-  const isOnMains = [...fields].some(([field, sample]) => field.endsWith("external.present") && sample === "true");
+  const isOnMains = [...fields].some(([field, sample]) => field.endsWith("external.present") && ON.includes(sample));
   const values = (rest === "sensor/gas" ? [guessValue(topic, "", "")] : guessValues(topic, fields)).flatMap(guess => {
     const whole = [...rest.split("/"), guess.field.replace(/^params\./, "")].filter(Boolean).join(".");
     if (/(^|\.)(id|ts|minute_ts)$|by_minute|^events|^info\.(?!(bat|thermostats.*tmp)\.value)/.test(whole)) return [];
@@ -352,14 +352,8 @@ function folderOf(topic) {
 
 const SOURCES = [describePoints, describeHomie, describeZigbee, describeTasmota, describeShelly];
 
-/**
- * Returns the id that the makers' conventions give to the device of a topic, if any.
- * @type {(topic: string, house: House) => string | undefined}
- */
-export const makersIdOf = (topic, house) => describeByMaker(topic, new Map(), house)?.ids[0];
-
 /** @type {Source} */
-function describeByMaker(topic, fields, house) {
+export function describeByMaker(topic, fields, house) {
   let part;
   for (const source of SOURCES) part ??= source(topic, fields, house);
   return part;

@@ -9,6 +9,14 @@ import {count} from "./words.js";
 /**
  * @typedef {{field: string, text: string, time: string}} Reading
  * @typedef {{topics: Map<string, {fields: string[], until: number}>, shortfall: string}} SeriesList
+ * @typedef {object} Recalled what the earlier messages of a topic say
+ * @property {Map<string, Reading>} readings the newest of each field
+ * @property {string} skippedUntil some messages before this time have not been read, unless it is ""
+ * @property {string} searchedUntil the value of `skippedUntil` when partial.js last searched the series instead
+ * @property {string} [since] the time of the newest message that has been read
+ * @property {string} [id] of the newest message when readNewest() last caught up
+ * @property {number} [lsn] of the topic when partial.js last examined it
+ * @property {number} [listedCount] how many series the topic had then
  * @typedef {object} Message
  * @property {string} id
  * @property {string} topic
@@ -22,7 +30,7 @@ import {count} from "./words.js";
  */
 
 export const POINTS = "$influx/";
-const REQUESTS_AT_ONCE = 5; // a browser opens six connections to a host
+const REQUESTS_AT_ONCE = 12; // two for each of the browser's connections, so that they work while the tab is busy
 const STATE_BYTES_MAX = 64000;
 const STATES_AT_ONCE = 16; // the bodies of one answer share 1 MiB
 const LISTED_MAX = 200000;
@@ -38,7 +46,7 @@ const QUERY_TOPICS = 20;
 const lists = new Map();
 /** @type {Map<string, {message?: Message, time: number}>} by topic */
 const kept = new Map();
-/** @type {Map<string, {readings: Reading[], since?: string, id?: string, lsn?: number}>} from earlier messages, by topic */
+/** @type {Map<string, Recalled>} by topic */
 export const recalled = new Map();
 events.addEventListener("removed", () => [lists, kept, recalled].forEach(map => map.clear()));
 
@@ -131,18 +139,23 @@ const isDue = topic =>
  * Notes the last reading of each field in a topic's messages since the previous call.
  * @param {string} topic
  * @param {number} limit
- * @param {{id?: string, lsn?: number}} version tells the caller later whether the topic has changed
  * @param {AbortSignal} [signal]
  */
-export async function recall(topic, limit, version, signal) {
-  const before = recalled.get(topic);
-  const query = `early=1&limit=${limit}${before?.since ? `&since=${before.since}` : ""}`;
-  const {messages} = await readRange(topic, query, signal);
-  const since = messages[0]?.time;
-  const all = [...(before?.readings ?? []), ...messages.reverse().flatMap(readingsOf)];
-  const current = all.slice(all.findLastIndex(one => !one.field) + 1); // an empty or plain body replaces all fields
-  const readings = [...new Map(current.map(one => [one.field, one])).values()].slice(0, RECALLED_FIELDS_MAX);
-  recalled.set(topic, {...before, ...version, since, readings});
+export async function recall(topic, limit, signal) {
+  /** @type {Recalled} */
+  const known = recalled.get(topic) ?? {readings: new Map(), skippedUntil: "", searchedUntil: ""};
+  const {readings, since} = known;
+  recalled.set(topic, known);
+  const {messages, next} = await readRange(topic, `early=1&limit=${limit}${since ? `&since=${since}` : ""}`, signal);
+  known.since = messages[0]?.time;
+  if (next) known.skippedUntil = messages.at(-1).time;
+  for (const one of messages.reverse().flatMap(readingsOf)) {
+    if (!one.field) {
+      readings.clear(); // an empty or plain body replaces all fields
+      known.skippedUntil = "";
+    } else if (readings.size < RECALLED_FIELDS_MAX || readings.has(one.field)) readings.set(one.field, one);
+  }
+  return known;
 }
 
 /**
@@ -163,8 +176,11 @@ export async function readNewest(topics, signal) {
     if (topic.startsWith(POINTS)) message.time = new Date(message.meta?.["time-ns"] / 1e6).toJSON() ?? message.time;
     // Nearly all of Shelly's notifications are partial, so they do not wait for partial.js. JetStream may refuse.
     else if (topic.endsWith("/events/rpc") && recalled.get(topic)?.id !== message.id)
-      await recall(topic, RECENT, {id: message.id}, signal).catch(() => signal?.throwIfAborted());
-    if (message.body) message.earlier = recalled.get(topic)?.readings;
+      await recall(topic, RECENT, signal).then(
+        known => (known.id = message.id),
+        () => signal?.throwIfAborted(),
+      );
+    if (message.body) message.earlier = [...(recalled.get(topic)?.readings.values() ?? [])];
   }
   const written = [...new Set(topics)].filter(topic => topic.startsWith(POINTS));
   if (written.length === 0) return found;

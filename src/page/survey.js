@@ -18,7 +18,7 @@ import {bytes, count, now} from "./words.js";
 /**
  * @typedef {import("./description.js").Part} Part
  * @typedef {{parts?: Part[], content?: any}} Announced whole descriptions, or what a source needs to make them
- * @typedef {Announced & {lsn: number, checksum: number, problem?: string}} Entry
+ * @typedef {Announced & {lsn: number, checksum: number | string, problem?: string}} Entry
  * @typedef {{path: string, lsn: number}} Listed `lsn` changes with the topic's newest message
  * @typedef {{form: RegExp, read: (topic: string, body: string) => Announced, bytesMax?: number}} Format
  */
@@ -29,6 +29,7 @@ const UNLOGGED_MAX = 5000; // written series without messages, which take a quer
 const UNLOGGED_AGE_MS_MAX = 30 * 86400000; // an older series is history, and not a device
 const FIELDS_MAX = 200;
 const BYTES_MAX = 256000;
+const KEPT_CHARACTERS_MAX = 1500; // a short announcement is its own checksum, which saves the time to compute one
 const MATCH_STEPS_MAX = 2000; // for one filter
 const PART = 500;
 const READERS = 4; // a browser opens six connections to a host
@@ -36,7 +37,7 @@ const COMMANDS = /(^|\/)cmnd\/|\/(set|get|cmd|command)(\/|$)|(?<!\/events)\/rpc$
 
 /** @type {Format[]} */
 const FORMATS = [
-  {form: CONFIG_TOPIC, read: (topic, body) => ({parts: [readAnnouncement(topic, body) ?? []].flat()})},
+  {form: CONFIG_TOPIC, read: (topic, body) => ({parts: readAnnouncement(topic, body)})},
   {form: /^\$names\/./, read: (_, body) => ({content: parseNames(body)})},
   {form: /^tasmota\/discovery\/[^/]+\/config$/, read: (_, body) => ({parts: [readTasmota(body)]})},
   {form: /^[^$]+\/bridge\/devices$/, read: (topic, body) => ({parts: readZigbee(topic, body)}), bytesMax: 16e6},
@@ -71,8 +72,9 @@ function matchOf(filter) {
   const visit = (node, depth) => {
     const level = levels[depth];
     if ((level === undefined || level === "#") && node.isTopic && node.lsn > best.lsn) best = node;
+    if (level === undefined) return;
     const isWild = level === "+" || level === "#";
-    for (const child of isWild ? node.children.values() : [node.children.get(level)]) {
+    for (const child of isWild ? node.children : [catalog.nodeAt(depth > 0 ? `${node.path}/${level}` : level)]) {
       if (!child || ++steps > MATCH_STEPS_MAX) return;
       const isOwn = child.path.startsWith("$") || `${child.path}/` === PREFIX;
       if (!(isWild && isOwn)) visit(child, level === "#" ? depth : depth + 1);
@@ -84,6 +86,7 @@ function matchOf(filter) {
 
 /** @param {string} text */
 function checksumOf(text) {
+  if (text.length <= KEPT_CHARACTERS_MAX) return text;
   let sum = text.length;
   for (let i = 0; i < text.length; i++) sum = (Math.imul(sum, 1000003) + text.charCodeAt(i)) | 0;
   return sum;
@@ -144,8 +147,10 @@ async function readRetained(unread) {
  * @param {Listed[]} listed
  */
 function findChanged(known, listed) {
-  const paths = new Set(listed.map(one => one.path));
-  for (const topic of known.keys()) if (!paths.has(topic) && known.delete(topic)) revision++;
+  const gone = new Set(known.keys());
+  for (const {path} of listed) gone.delete(path);
+  for (const topic of gone) known.delete(topic);
+  revision += gone.size;
   return listed.filter(one => known.get(one.path)?.lsn !== one.lsn).map(({path, lsn}) => ({path, lsn}));
 }
 
@@ -218,17 +223,18 @@ export async function survey(wanted) {
   const [written] = await Promise.all([listSeries(`${POINTS}#`), catalog.load()]);
   /** @type {Listed[]} */
   const topics = [...catalog.topics.values()];
-  const announcements = topics.filter(one => formatOf(one.path));
+  const announcements = topics.filter(({path}) => isAnnouncement(path) && formatOf(path));
   await readAnnouncements(announcements.slice(0, ANNOUNCEMENTS_MAX));
   const announced = findAnnounced();
   const mayHaveValues = (/** @type {Listed} */ {path}) =>
     path.startsWith("$")
       ? path.startsWith(POINTS)
       : !isAnnouncement(path) && !announced.has(path) && !COMMANDS.test(path);
-  const isChosen = (/** @type {string} */ path) => wanted.has(path) || entries.has(NAMES + path);
+  const chosen = new Set(wanted);
+  for (const topic of entries.keys()) if (topic.startsWith(NAMES)) chosen.add(topic.slice(NAMES.length));
   // The metrics of servers must not crowd out the house, and a topic that has been examined keeps its place.
   const urgencyOf = (/** @type {string} */ path) =>
-    4 * Number(isChosen(path)) +
+    4 * Number(chosen.has(path)) +
     2 * Number(!path.startsWith("$") || path.includes("/entity_id=")) +
     Number(samples.has(path));
   /** @type {(all: Listed[], room: number, sizeOf: (path: string) => number) => Listed[]} */
@@ -239,7 +245,7 @@ export async function survey(wanted) {
       .filter(({path}) => (room -= sizeOf(path)) >= 0);
   const logged = topics.filter(mayHaveValues);
   const unlogged = [...written.topics]
-    .filter(([path, {until}]) => !catalog.topics.has(path) && (now() - until < UNLOGGED_AGE_MS_MAX || isChosen(path)))
+    .filter(([path, {until}]) => !catalog.topics.has(path) && (now() - until < UNLOGGED_AGE_MS_MAX || chosen.has(path)))
     .map(([path, {until, fields}]) => ({path, lsn: until + fields.length}));
   await readSamples([
     ...limit(logged, SAMPLES_MAX, () => 1),

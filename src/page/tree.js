@@ -23,11 +23,11 @@ export function onPick(callback) { pick = callback; }
 function addOpenRows(parent, depth) {
   for (let node of catalog.childrenOf(parent)) {
     let label = node.name;
-    while (!node.isTopic && node.children.size === 1) {
-      [node] = node.children.values();
+    while (!node.isTopic && node.children.length === 1) {
+      [node] = node.children;
       label += `/${node.name}`;
     }
-    rows.push({node, label, depth, isBranch: node.children.size > 0});
+    rows.push({node, label, depth, isBranch: node.children.length > 0});
     if (opened.has(node.path)) addOpenRows(node, depth + 1);
   }
 }
@@ -35,7 +35,7 @@ function addOpenRows(parent, depth) {
 function addMatchingRows(parent, words) {
   for (const node of catalog.childrenOf(parent)) {
     if (node.isTopic && words.every(word => node.path.toLowerCase().includes(word))) rows.push({node, label: node.path, depth: 0, isBranch: false});
-    if (node.children.size > 0) addMatchingRows(node, words);
+    if (node.children.length > 0) addMatchingRows(node, words);
   }
 }
 

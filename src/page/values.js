@@ -12,11 +12,18 @@ import {now, rounded, visible} from "./words.js";
  * @typedef {{text: string, unit: string, number?: number, isOn?: boolean, isTrouble?: boolean}} Shown
  */
 
+const MISSING = /^"?(null|nan|unavailable|unknown)"?$/i;
 const TEXT_MAX = 200;
 const BATTERY_LOW_PERCENT = 15;
-const DECIMALS = [0, 1, 2, 3, 4, 5, 6].map(
-  n => new Intl.NumberFormat("en", {minimumFractionDigits: n, maximumFractionDigits: n, signDisplay: "negative"}),
-);
+/** @type {Intl.NumberFormat[]} by the number of decimals */
+const formats = [];
+/** @param {number} n */
+const formatWith = n =>
+  (formats[n] ??= new Intl.NumberFormat("en", {
+    minimumFractionDigits: n,
+    maximumFractionDigits: n,
+    signDisplay: "negative",
+  }));
 
 /**
  * @param {Template} template
@@ -46,7 +53,7 @@ export const scaled = (value, number) => (value?.scale ? number * value.scale.fa
  * @param {number} number
  */
 export const digitsOf = (value, number) =>
-  value?.decimals === undefined ? rounded(number) : DECIMALS[value.decimals].format(number);
+  value?.decimals === undefined ? rounded(number) : formatWith(value.decimals).format(number);
 
 /**
  * Returns a value as people read it, such as "Open", or "21.5" with "°C". A word has no unit.
@@ -100,10 +107,9 @@ export const isMeasured = ({isMinor, unit, quantity, topic}) =>
 
 /** @type {(value: Value, snapshot: Snapshot) => boolean} tells whether the device says that its sensor does not work */
 export const lacksReading = (value, snapshot) =>
-  isMeasured(value) &&
-  [snapshot.readingOf(value)?.text, snapshot.messages.get(value.topic)?.body].some((text = "") =>
-    /^"?(null|nan|unavailable|unknown)"?$/i.test(text),
-  );
+  (MISSING.test(snapshot.readingOf(value)?.text ?? "") ||
+    MISSING.test(snapshot.messages.get(value.topic)?.body ?? "")) &&
+  isMeasured(value);
 
 /**
  * Returns whether a device disconnects between its readings.
@@ -120,7 +126,7 @@ export const withUnit = ({text, unit}) => (unit && unit !== "°" ? `${text} ${un
 /**
  * Returns the states for which the numbers 0 and 1 of a series stand, if the value has such states. The contact of a
  * door, for example, reports 1 for "Closed".
- * @param {Value | undefined} value
+ * @param {import("./description.js").Value | undefined} value
  */
 export function statesAtZeroAndOne(value) {
   if (!value) return undefined;

@@ -48,7 +48,7 @@ export function button(text, onClick, label) {
 
 export const link = (href, text) => Object.assign(make("a", "", text), {href});
 
-const inHash = remembering(text => encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+"));
+export const inHash = remembering(text => encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+"));
 
 /**
  * Returns the URL of a view, such as #topic/home/hall?field=lux. main.js takes it apart.
@@ -56,8 +56,9 @@ const inHash = remembering(text => encodeURIComponent(text).replaceAll("%2F", "/
  * @param {Iterable<string[]>} query pairs of a name and a value
  */
 export function hashOf(view, subject = "", query = []) {
-  const pairs = [...query].map(([name, value]) => `${inHash(name)}=${inHash(value)}`).join("&");
-  return `#${view}${subject && `/${inHash(subject)}`}${pairs && `?${pairs}`}`;
+  let pairs = "";
+  for (const pair of query) pairs += `${pairs ? "&" : "?"}${inHash(pair[0])}=${inHash(pair[1])}`;
+  return `#${view}${subject && `/${inHash(subject)}`}${pairs}`;
 }
 
 /** Returns the pairs of `query`, with each name in `changes` replaced by its list of values. */
@@ -120,11 +121,11 @@ export function fromBase64(base64) {
   return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
 }
 
-const whole = new Intl.NumberFormat("en");
-export const count = n => whole.format(Math.round(n));
-const short = new Intl.NumberFormat("en", {maximumSignificantDigits: 4});
+// These do without Intl, whose first use delays the start of the web UI.
+export const count = n => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ",");
+const fourDigits = n => Number((n * (1 + Number.EPSILON)).toPrecision(4)); // in binary, 21.455 is slightly less than it looks
 /** Rounds a reading to four digits, but keeps all digits before the point. */
-export const rounded = n => Math.abs(n) >= 1e15 || (n !== 0 && Math.abs(n) < 1e-6) ? n.toExponential(2) : Math.abs(n) >= 1000 ? count(n) : short.format(n + 0);
+export const rounded = n => Math.abs(n) >= 1e15 || (n !== 0 && Math.abs(n) < 1e-6) ? n.toExponential(2) : Math.abs(n) >= 999.95 ? count(n) : String(fourDigits(n));
 /** "1 broker", "3 brokers". */
 export const many = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 

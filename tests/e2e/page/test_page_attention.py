@@ -99,6 +99,46 @@ def test_no_alert_is_hidden(cluster, statistics):
         page.wait(".device:has-text('Loft')", "Clear")
 
 
+@pytest.mark.parametrize("statistics", ["0", "1y"])
+def test_an_alert_behind_many_partial_messages(cluster, statistics):
+    """Broken if the search for an alert gives up silently, or finds an alert that has ended."""
+    [broker] = cluster.make(1, args=["--statistics", statistics])
+
+    def bury(topic, *bodies):
+        for part in [*([body] for body in bodies), [{"rssi": -60}] * 550, [{"rssi": -61}] * 550]:
+            publish_all(broker, [(topic, json.dumps(body)) for body in part])
+
+    keys = {"dev_cla": "smoke", "val_tpl": "{{value_json.s}}"}
+    publish_lines(broker, [announcement("Loft", "Smoke", "binary_sensor", "loft", **keys)])
+    bury("loft", {"s": "OFF"}, {"s": "ON"})
+    bury("yard", {"battery": 90}, {"battery": 4})
+    bury("shed", {"battery": 5}, {"battery": 100})
+    bury("tele/zb/SENSOR", {"ZbReceived": {"0x1": {"Water": 1}}})
+    for name, is_on_mains in (("hall", False), ("desk", True)):
+        power = {"battery": {"percent": 2}, "external": {"present": is_on_mains}}
+        bury(f"{name}/events/rpc", {"params": {"devicepower:0": power}})
+    with Page(broker.url("/")) as page:
+
+        def expect(*names):
+            wait_for(lambda: sorted(page.texts("#card-devices li a")) == list(names), 90, f"the devices {names}")
+
+        expect("Loft", "hall", "yard", "zb")
+        for words in ("Smoke: Detected", "Battery: 4 %", "Battery: 2 %", "Wet"):
+            page.wait("#card-devices", words)
+        assert page.text("#card-devices .count") == "4" and page.text("#unchecked") == ""
+        bury("yard", {"battery": 99})
+        bury("shed", {"battery": 1})
+        expect("Loft", "hall", "shed", "zb")
+
+        # No series has these words.
+        bury("den", {"s": "fire"})
+        publish_lines(broker, [announcement("Den", "S", "binary_sensor", "den", pl_on="fire", pl_off="calm", **keys)])
+        page("await page.reload()")
+        page.wait("#unchecked", "has left out 1 topic", timeout=60)
+        broker.publish("den", '{"s":"calm"}')
+        wait_for(lambda: page.text("#unchecked") == "", 90, "a complete search")
+
+
 def test_a_partial_look_is_not_all_right(cluster, tmp_path):
     """Broken if the overview reassures its reader although an alarm is blind, or an unread will says "offline"."""
     (tmp_path / "conf").write_text('[alarm "warm"]\ntopic = probe\nwhen = value() > 5\n')
