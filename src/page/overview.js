@@ -110,7 +110,8 @@ function checkCluster() {
   const links = sections.filter(one => one.kind === "bridge" || one.kind === "hook");
   connectors.set(checkCluster, sections.filter(isFailing).map(one => ({name: `The ${one.kind} “${one.name}” is ${one.state}${one.place}`, href,
     detail: `${many(one.backlog, "message")} waiting${one.last_error ? `: ${one.last_error}` : ""}`})),
-  links.length > 0 ? "" : "No bridges or hooks are set up.", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
+  "", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
+  connectors.element.hidden = links.length + connectors.problems.length === 0;
   const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),
