@@ -125,6 +125,16 @@ put_mqtt(const struct view *all)
 }
 
 static void
+put_io_uring(const struct view *all)
+{
+    const struct json_value *value = view_get(all, "io_uring");
+    bool                     is_used;
+    if (value && json_bool(value, &is_used))
+        printf("io_uring     %s\n",
+               is_used ? "used under load" : "not used: Linux is older than 6.6, or forbids it");
+}
+
+static void
 put_queries(const struct view *all)
 {
     const struct json_value *value = view_get(all, "queries");
@@ -277,6 +287,7 @@ put_head(const struct view *all)
         put_warning(all);
         put_engine(&engine);
         put_mqtt(all);
+        put_io_uring(all);
         return;
     }
     put(", disk %.*s\n", view_get(all, "disk"));
@@ -290,6 +301,7 @@ put_head(const struct view *all)
     put_mqtt(all);
     put_statistics(all);
     put_queries(all);
+    put_io_uring(all);
     put_older(all, "records",
               "records      none are written until %.*s is upgraded: MQTT sessions stay at their "
               "broker\n");

@@ -6,6 +6,8 @@
 
 /* Appends the JSON object that answers GET /rates (docs/operation/PAGE.md). */
 void server_render_rates(const struct server *s, struct buf *out);
+/* Returns true if busy turns send their output in batches (io/sock_batch.h). */
+bool server_uses_io_uring(struct server *s);
 
 /* A client's messages and bytes per second, averaged over the last 5 to 10 s. */
 struct publish_rate {

@@ -5,10 +5,11 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #if __has_include(<linux/io_uring.h>)
@@ -26,18 +27,14 @@ struct send_ring {
     size_t                 queues_bytes, requests_bytes;
 };
 
-/* Kernels without this switch are left out, too.  The oldest of them wait for a full socket in
- * spite of MSG_DONTWAIT. */
+/* Some older kernels wait for a full socket in spite of MSG_DONTWAIT, and none of them lets the
+ * operator turn io_uring off.  The test must not rely on /proc/sys, which the service cannot see.
+ */
 static bool
-is_enabled(void)
+is_kernel_recent(void)
 {
-    char  line[4];
-    FILE *file = fopen("/proc/sys/kernel/io_uring_disabled", "re");
-    if (!file)
-        return false;
-    bool is_zero = fgets(line, sizeof line, file) && line[0] == '0';
-    fclose(file);
-    return is_zero;
+    struct utsname kernel;
+    return uname(&kernel) == 0 && strverscmp(kernel.release, "6.6") >= 0;
 }
 
 static void *
@@ -50,7 +47,8 @@ struct send_ring *
 send_ring_open(void)
 {
     struct io_uring_params layout = {0};
-    int fd = is_enabled() ? (int)syscall(SYS_io_uring_setup, SEND_RING_SOCKETS_MAX, &layout) : -1;
+    int                    fd =
+        is_kernel_recent() ? (int)syscall(SYS_io_uring_setup, SEND_RING_SOCKETS_MAX, &layout) : -1;
     if (fd < 0)
         return NULL;
     size_t indexes_end = layout.sq_off.array + layout.sq_entries * sizeof(uint32_t);

@@ -15,8 +15,8 @@ is_simple(const struct sock *s)
            s->out.n <= SHORT_BYTES_MAX && (!s->tls || tls_is_ready(s->tls));
 }
 
-static bool
-obtain_ring(struct loop *l)
+bool
+sock_batch_obtain_ring(struct loop *l)
 {
     if (!l->has_tried_ring)
         l->ring = send_ring_open();
@@ -28,7 +28,7 @@ void
 sock_batch_pump(struct sock_batch *b, struct sock *s)
 {
     if (++b->pumped_count <= DIRECT_SENDS || threads_are_in_use(s->loop) || !is_simple(s) ||
-        !obtain_ring(s->loop)) {
+        !sock_batch_obtain_ring(s->loop)) {
         sock_batch_send(b);
         sock_pump(s);
         return;

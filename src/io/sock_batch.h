@@ -8,6 +8,7 @@
 
 #include "io/send_ring.h"
 
+struct loop;
 struct sock;
 
 /* Each turn begins with a zeroed struct. */
@@ -16,6 +17,9 @@ struct sock_batch {
     struct sock *sock[SEND_RING_SOCKETS_MAX];
 };
 
+/* The first call opens the loop's ring.  Returns false if the system has none, in which case each
+ * sock sends by itself. */
+bool sock_batch_obtain_ring(struct loop *l);
 /* Like sock_pump(), but the output may wait for sock_batch_send(). */
 void sock_batch_pump(struct sock_batch *b, struct sock *s);
 void sock_batch_send(struct sock_batch *b);

@@ -1,6 +1,7 @@
 #include "server/rates.h"
 
 #include "front/render.h"
+#include "io/sock_batch.h"
 #include "server/server_private.h"
 
 enum { INTERVAL_MS_MIN = 1500 }; /* every second tick, even if ticks are not exactly on time */
@@ -63,4 +64,10 @@ server_render_rates(const struct server *s, struct buf *out)
     if (s->counters.disk_bytes > 0)
         render_disk(s, out);
     buf_sayf(out, "}\n");
+}
+
+bool
+server_uses_io_uring(struct server *s)
+{
+    return sock_batch_obtain_ring(s->loop);
 }

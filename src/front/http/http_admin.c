@@ -185,6 +185,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     heads(out, server_vector(s));
     render_count(out, "lack", v.lack);
     render_count(out, "retained", server_totals(s).retained);
+    flag(out, "io_uring", server_uses_io_uring(s));
     mqtt(out, s);
     server_render_connectors(s, out);
     group_report_all(s, out);

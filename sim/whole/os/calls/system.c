@@ -15,6 +15,7 @@
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
 #include <sys/timex.h>
+#include <sys/utsname.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -184,6 +185,14 @@ int
 sysinfo(struct sysinfo *info)
 {
     *info = (struct sysinfo){.totalram = MEMORY_MIB, .mem_unit = 1 << 20};
+    return 0;
+}
+
+/* This kernel is too old for io/send_ring.h. */
+int
+uname(struct utsname *kernel)
+{
+    *kernel = (struct utsname){.sysname = "Linux", .release = "6.1.0"};
     return 0;
 }
 

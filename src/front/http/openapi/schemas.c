@@ -473,6 +473,7 @@ static const struct api_field cluster[] = {
     {"heads", "Head[]", ""},
     {"lack", "integer", "messages that peers have and this broker lacks"},
     {"retained", "integer", "how many topics have a retained message"},
+    {"io_uring", "boolean", "whether the broker sends through io_uring when it is busy"},
     {"mqtt", "MqttCounts", ""},
     {"queries?", "Queries", "requests to /query and /series"},
     {"statistics?", "Statistics", "if this broker keeps statistics"},
