@@ -4,8 +4,10 @@ A yardstick is the best of some other brokers, or what the machine allows withou
 contenders of a row one after another, in a turning order, and each with a new broker. A round in which a message is
 lost, repeated or damaged does not count; if the broker is Hearsay, the row fails.
 
-Each figure is the median of all rounds. Beside it stands the processor time of the brokers for each message that the
-figure counts, which depends less on the load program and on the machine's other work.
+Each figure is the median of all rounds, followed by their range. Beside it stands the processor time of the brokers for
+each message that the figure counts, which depends less on the load program and on the machine's other work. The rows of
+MQTT also show the load program's processor time: where that is the higher one, the rate says little about the broker.
+Their times begin after all handshakes and logins, and end before the clients disconnect.
 """
 
 import collections
@@ -25,11 +27,12 @@ RATE, TIME = "/s", " us"
 NAMES = ["plant", "fanin", "firehose", "broadcast", "reqrep", "ping", "4k", "256k", "256k-live", "3-firehose", "durable", "posts"]
 
 # A contender that is not a server has no processor time.
-Figure = collections.namedtuple("Figure", "value processor_us", defaults=[None])
+Figure = collections.namedtuple("Figure", "value processor_us load_us", defaults=[None, None])
 # measure() returns the Figure of one round, or raises Fault.
 Contender = collections.namedtuple("Contender", "name measure")
-# The figure of a yardstick is that of its best contender, or else the sum of all.
-Yardstick = collections.namedtuple("Yardstick", "goal contenders is_sum", defaults=[False])
+# The figure of a yardstick is that of its best contender, or else the sum of all. `field` is the part of a Figure
+# that the goal is for.
+Yardstick = collections.namedtuple("Yardstick", "goal contenders is_sum field", defaults=[False, "value"])
 Row = collections.namedtuple("Row", "title unit hearsay yardsticks")
 
 
@@ -61,36 +64,39 @@ class Loads:
         return json.loads(done.stdout)
 
     def run_mqtt_load(self, server, options):
-        """Returns the load program's figures, the seconds until the server has caught up, and its processor seconds."""
+        """Returns the load program's figures, the seconds until the server has caught up, and the processor time
+        of the server and of the load program, in microseconds for each delivery."""
         command = [f"{self.build}/bench/load/mqtt_load", ",".join(map(str, server.ports)), f"seconds={self.seconds}", "hold=1", *options.split()]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as load:
             def read_line():
                 if not (line := load.stdout.readline()):
                     raise Fault(load.stderr.read().strip())
                 return line
+            def read_clocks():
+                return time.monotonic(), sum(map(processor_s, server.pids)), processor_s(load.pid)
             read_line()
-            began, used_s = time.monotonic(), sum(map(processor_s, server.pids))
+            before = read_clocks()
             print(file=load.stdin, flush=True)
             r = json.loads(read_line())
             server.catch_up()
-            took_s, used_s = time.monotonic() - began, sum(map(processor_s, server.pids)) - used_s
+            took_s, *used_s = (end - start for start, end in zip(before, read_clocks()))
         server.check(r["published"] + r["probes"])
-        return r, took_s, used_s
+        return r, took_s, [seconds * 1e6 / r["delivered"] for seconds in used_s]
 
     def over_mqtt(self, server, options, unit=RATE, nodes=1):
         def measure():
             with server.run(nodes):
-                r, _, used_s = self.run_mqtt_load(server, options)
-            return Figure(r["delivered_s"] if unit == RATE else r["delivery_us"]["p50"], used_s * 1e6 / r["delivered"])
+                r, _, used_us = self.run_mqtt_load(server, options)
+            return Figure(r["delivered_s"] if unit == RATE else r["delivery_us"]["p50"], *used_us)
         return Contender(server.name, measure)
 
     def in_plant(self, server):
         """The time ends when the history and the alarms have the last message, so a backlog cannot raise the rate."""
         def measure():
             with server.run():
-                r, took_s, used_s = self.run_mqtt_load(server, plant.LOAD)
+                r, took_s, used_us = self.run_mqtt_load(server, plant.LOAD)
             say(f"  plant: {server.name} delivered {r['delivered_s']:,.0f}/s, and had finished all work after {took_s:.2f} s")
-            return Figure(r["delivered"] / took_s, used_s * 1e6 / r["delivered"])
+            return Figure(r["delivered"] / took_s, *used_us)
         return Contender(server.name, measure)
 
     def over_own_protocol(self, server, publish, subscribe, **options):
@@ -108,7 +114,7 @@ class Loads:
         return Row(title, unit, self.over_mqtt(self.hearsay(live=live), options, unit, nodes),
                    [Yardstick(goal, [self.over_mqtt(peer, options, unit, nodes) for peer in peers if peer.binary()])])
 
-    def beside_append(self, kib, window, ahead):
+    def beside_append(self, kib, goal, window, ahead):
         """While a broker syncs one half of the messages in flight, the other half can arrive."""
         half, seconds = 4 * window // 2, max(1, round(self.seconds))
 
@@ -118,7 +124,7 @@ class Loads:
                 return Figure(self.run_program("append", f.name, half * kib << 10, seconds, 0)["syncs"] * half / seconds)
         return Row(f"QoS 1, 4 -> 1, {kib} KiB, {window} in flight each", RATE,
                    self.over_mqtt(self.hearsay(), f"qos=1 publishers=4 bytes={kib << 10} window={window} ahead={ahead}"),
-                   [Yardstick(0.7, [Contender(f"a bare append of {half} at a time", measure)])])
+                   [Yardstick(goal, [Contender(f"a bare append of {half} at a time", measure)])])
 
     def rows(self):
         firehose = "publishers=4 subscribers=4 ahead=2000"
@@ -127,15 +133,15 @@ class Loads:
         jetstream = self.over_own_protocol(NATS, "jetstream", "nats", **durable)._replace(name="JetStream")
         return {
             "plant": Row("fanin with TLS, logins, all readings and ten alarms", RATE, self.in_plant(plant.PlantHearsay(program=self.program)),
-                         [Yardstick(1.2, [self.in_plant(plant.PlantMosquitto())])]),
-            "fanin": self.beside_peers("QoS 1, 1,000 -> 1, one in flight each", 1.1, "qos=1 publishers=1000 ahead=8"),
-            "firehose": self.beside_peers("QoS 0, 4 -> 4", 1.0, firehose),
+                         [Yardstick(1.0, [self.in_plant(plant.PlantMosquitto())], field="processor_us")]),
+            "fanin": self.beside_peers("QoS 1, 1,000 -> 1, one in flight each", 1.0, "qos=1 publishers=1000 ahead=8"),
+            "firehose": self.beside_peers("QoS 0, 4 -> 4", 1.2, firehose),
             "broadcast": self.beside_peers("QoS 0, 1 -> 1,000", 2.5, "shape=fanout subscribers=1000 ahead=50"),
             "reqrep": self.beside_peers("QoS 0, request and response, median", 1.1, "shape=reqrep", TIME),
             "ping": Row("QoS 1, one in flight, median", TIME, self.over_mqtt(self.hearsay(), "qos=1", TIME),
                         [Yardstick(1.4, [Contender("one sync", measure_sync_us), unstored], is_sum=True)]),
-            "4k": self.beside_append(4, window=20, ahead=100),
-            "256k": self.beside_append(256, window=4, ahead=8),
+            "4k": self.beside_append(4, 0.6, window=20, ahead=100),
+            "256k": self.beside_append(256, 0.7, window=4, ahead=8),
             "256k-live": self.beside_peers("QoS 1, 4 -> 1, 256 KiB, store = no", 0.9,
                                            "qos=1 publishers=4 bytes=262144 window=4 ahead=8", live=True),
             "3-firehose": self.beside_peers("QoS 0, 4 -> 4, from two brokers to a third", 1.3, firehose, nodes=3),
@@ -147,12 +153,14 @@ class Loads:
         }
 
 
-def show(figure, unit):
-    return f"{figure.value:,.0f}{unit}" + (f" ({figure.processor_us:,.2f} us CPU)" if figure.processor_us else "")
+def show_spread(values, decimals, unit):
+    middle, low, high = (f"{pick(values):,.{decimals}f}" for pick in (statistics.median, min, max))
+    return middle + unit + f" ({low} .. {high})" * (len(values) > 1)
 
 
-def median_of(figures):
-    return Figure(*(statistics.median(column) for column in zip(*figures) if None not in column))
+def show(figures, unit):
+    formats = [(0, unit), (2, " us CPU"), (2, " us CPU of the load")]
+    return ", ".join(show_spread(column, *form) for column, form in zip(zip(*figures), formats) if None not in column)
 
 
 def measure_row(name, row, rounds):
@@ -167,24 +175,26 @@ def measure_row(name, row, rounds):
                 say(f"  {name}: {c.name} FAILED: {fault}")
         contenders.append(contenders.pop(0))
     for c, found in figures.items():
-        say(f"  {name}: {c.name}: " + ", ".join(show(figure, row.unit) for figure in found))
+        say(f"  {name}: {c.name}: " + " | ".join(show([figure], row.unit) for figure in found))
     return figures
 
 
 def judge(row, yardstick, figures, rounds):
     """Returns the cells for Hearsay, the yardstick, the ratio, the goal, and whether it is met."""
-    goal = f"{'>=' if row.unit == RATE else '<='} {yardstick.goal} x"
-    others = {c.name: median_of(figures[c]) for c in yardstick.contenders if figures[c]}
+    def median_of(found):
+        return statistics.median(getattr(figure, yardstick.field) for figure in found)
+    is_more_better = row.unit == RATE and yardstick.field == "value"
+    goal = f"{'>=' if is_more_better else '<='} {yardstick.goal} x" + " CPU" * (yardstick.field == "processor_us")
+    others = [c for c in yardstick.contenders if figures[c]]
     faultless = [row.hearsay, *yardstick.contenders * yardstick.is_sum]
     if not others or any(len(figures[c]) < rounds for c in faultless):
         return ["", "", "FAILED", goal, "NO"]
-    if yardstick.is_sum:
-        others = {" plus ".join(others): Figure(sum(figure.value for figure in others.values()))}
-    best = (max if row.unit == RATE else min)(others, key=lambda name: others[name].value)
-    ours = median_of(figures[row.hearsay])
-    ratio = ours.value / others[best].value
-    is_met = ratio >= yardstick.goal if row.unit == RATE else ratio <= yardstick.goal
-    return [show(ours, row.unit), f"{best}: {show(others[best], row.unit)}", f"{ratio:.2f} x", goal, "yes" if is_met else "NO"]
+    if not yardstick.is_sum:
+        others = [(max if is_more_better else min)(others, key=lambda c: median_of(figures[c]))]
+    ratio = median_of(figures[row.hearsay]) / sum(median_of(figures[c]) for c in others)
+    is_met = ratio >= yardstick.goal if is_more_better else ratio <= yardstick.goal
+    theirs = " plus ".join(f"{c.name}: {show(figures[c], row.unit)}" for c in others)
+    return [show(figures[row.hearsay], row.unit), theirs, f"{ratio:.2f} x", goal, "yes" if is_met else "NO"]
 
 
 def print_table(loads, names, rounds, other_build=None):

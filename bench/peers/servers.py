@@ -162,7 +162,7 @@ class Bare:
     def run(self):
         self.port = free_ports(1)[0]
         with new_folder() as f:
-            command = [os.path.join(os.path.dirname(BIN), "bench/peers/bare"), str(self.port), *([f"{f}/log"] if self.syncs else [])]
+            command = [paths["bare"], str(self.port), *([f"{f}/log"] if self.syncs else [])]
             with subprocess.Popen(command, stdin=subprocess.PIPE) as process:
                 self.pid = process.pid
                 wait_for(lambda: is_listening(self.port), 10, "the bare server")

@@ -199,7 +199,7 @@ def heal_once(cut, seconds):
 
 
 def inside(args):
-    binary = os.path.join(args.build, "hearsay")
+    binary = os.environ.get("BROKER_BIN") or os.path.join(args.build, "hearsay")
     cut = Cut(args.inside, binary)
     try:
         for _ in range(args.rounds):
