@@ -61,7 +61,8 @@ SCENARIO(retained_messages_of_too_many_filters_follow_a_move)
 
     reconnects(lamp, B, "present=1");
     accepts(lamp, "payload=first dup=1");
-    acknowledges(lamp, true);
+    accepts(lamp, "retain=1");
+    accepts(lamp, "retain=1");
     expect_within(PATIENCE_MS, is_text(sorted(payloads(lamp)), "a first z"));
     expect_number(dial_count(), dials);
 }
