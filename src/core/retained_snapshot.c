@@ -8,8 +8,8 @@
 static bool
 is_wanted(const struct retained_query *q, struct str topic)
 {
-    return filter_match(q->filter, topic) && str_compare(topic, q->from) >= 0 &&
-           readable_has(&q->readable, topic);
+    bool matches = q->matches ? q->matches(q->ctx, topic) : filter_match(q->filter, topic);
+    return matches && str_compare(topic, q->from) >= 0 && readable_has(&q->readable, topic);
 }
 
 /* A snapshot that is cut keeps at least two messages: one for this page, and the one at which the

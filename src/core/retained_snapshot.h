@@ -18,6 +18,9 @@ struct retained_query {
     struct str      filter, from;
     struct readable readable;
     size_t          bytes_max;
+    /* If this is not NULL, it replaces `filter`. */
+    bool (*matches)(const void *ctx, struct str topic);
+    const void *ctx;
 };
 
 /* A zeroed struct is empty. */

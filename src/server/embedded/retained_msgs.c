@@ -14,6 +14,7 @@
 #include "core/topics/side_record.h"
 #include "core/types/page.h"
 #include "front/access.h"
+#include "front/read_ahead.h"
 #include "server/access/rights.h"
 #include "server/embedded/retained_merge.h"
 
@@ -55,6 +56,71 @@ want_topic(const void *ctx, struct str topic, struct buf *from)
     return NAMES_FROM;
 }
 
+/* Reading ahead ends after it has examined this many topics, because other clients wait. */
+enum { AHEAD_NAMES_MAX = 32768 };
+
+struct ahead_scan {
+    struct str filter;
+    uint32_t  *name_count;
+};
+
+static enum names_next
+want_topic_ahead(const void *ctx, struct str topic, struct buf *from)
+{
+    const struct ahead_scan *scan = ctx;
+    ++*scan->name_count;
+    return filter_next(&scan->filter, topic, from);
+}
+
+/* Returns a page with all messages of the filter, or NULL if they do not fit or are damaged. */
+static struct page *
+read_whole_filter(struct server *s, const struct ahead_scan *scan,
+                  const struct retained_table *memory, size_t bytes_max)
+{
+    const struct standing_read read = {
+        .from = STR(""), .want = want_topic_ahead, .ctx = scan, .bytes_max = bytes_max};
+    struct retained_snapshot matching = {
+        .table.at = mem_new((memory->count + 1) * sizeof(struct retained_item *))};
+    struct page *page = NULL;
+    struct buf   next = {0};
+    for (uint32_t i = 0; i < memory->count; i++)
+        if (filter_match(scan->filter, memory->at[i]->entry.topic))
+            matching.table.at[matching.table.count++] = memory->at[i];
+    if (store_standing(s->embedded->reader, &read, &page, &next) == ERR_OK)
+        page = retained_merge(page, &matching, &read, &next);
+    if (page && (next.n > 0 || page->damage_count > 0)) {
+        page_drop(page);
+        page = NULL;
+    }
+    mem_free(matching.table.at);
+    buf_fini(&next);
+    return page;
+}
+
+static void
+read_filters_ahead(struct server *s, const struct retained_msg_job *job, size_t used_bytes)
+{
+    struct read_ahead *ahead      = job->ahead;
+    uint32_t           name_count = 0;
+    struct str         rest       = buf_str(&ahead->filters);
+    if (job->ahead_snapshot.is_cut || job->ahead_snapshot.needs_commit)
+        return;
+    while (rest.n > 0 && used_bytes < job->bytes_max && name_count < AHEAD_NAMES_MAX) {
+        const struct ahead_scan scan = {str_take_until(&rest, '\0'), &name_count};
+        struct page            *page =
+            read_whole_filter(s, &scan, &job->ahead_snapshot.table, job->bytes_max - used_bytes);
+        if (!page)
+            return;
+        if (page->count > 0) {
+            used_bytes += blob_bytes(page);
+            ahead->page[ahead->read_count] = page;
+        } else {
+            page_drop(page);
+        }
+        ahead->read_count++;
+    }
+}
+
 void
 run_retained_msgs(struct server *s, struct read_job *j)
 {
@@ -70,6 +136,8 @@ run_retained_msgs(struct server *s, struct read_job *j)
     else
         j->page =
             retained_merge(j->page, &j->retained_msgs.snapshot, &read, &j->retained_msgs.next);
+    if (j->page && j->retained_msgs.ahead && j->retained_msgs.next.n == 0)
+        read_filters_ahead(s, &j->retained_msgs, blob_bytes(j->page));
 }
 
 static void
@@ -80,10 +148,15 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     j->retained_msgs   = *job;
     s->embedded->standing_waiting++;
     s->counters.reads++;
-    const struct retained_query query = {buf_str(&job->filter), buf_str(&job->from), job->readable,
-                                         job->bytes_max};
+    const struct retained_query query = {
+        buf_str(&job->filter), buf_str(&job->from), job->readable, job->bytes_max, NULL, NULL};
     if (job->scope >= STANDING_EARLY)
         j->retained_msgs.snapshot = retained_snapshot_take(server_broker(s), &query);
+    if (job->ahead)
+        j->retained_msgs.ahead_snapshot = retained_snapshot_take(
+            server_broker(s), &(struct retained_query){.matches   = job->ahead->may_match,
+                                                       .ctx       = job->ahead->ctx,
+                                                       .bytes_max = job->bytes_max});
     bool needs_commit = job->scope == STANDING_ON_DISK || j->retained_msgs.snapshot.needs_commit;
     if (!needs_commit || server_commit_deferred(s, query.filter) != ERR_OK) {
         CHECK(worker_give(s->read_worker, j) == ERR_OK);
@@ -118,6 +191,10 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     bool                     is_hidden = is_asked && next.n > 0 && !conn_may_read(c, next);
     s->embedded->standing_waiting--;
     retained_table_fini(&of->snapshot.table);
+    retained_table_fini(&of->ahead_snapshot.table);
+    read_ahead_drop(of->ahead);
+    of->ahead          = NULL; /* a job that is submitted again reads nothing ahead */
+    of->ahead_snapshot = (struct retained_snapshot){0};
     if (j->err == ERR_CORRUPT)
         server_on_broken_file(s);
     if (j->err == ERR_OK && j->page->damage_count > 0 && s->life != LIFE_CLOSED) {
@@ -153,15 +230,15 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     buf_fini(&of->next);
 }
 
-enum err
-embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
-                  enum standing_scope scope, uint64_t ref)
+static enum err
+start_job(struct conn *c, struct str filter, struct str from, struct retained_msg_job job)
 {
     struct server *s = c->server;
     if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
-    struct retained_msg_job job = {
-        .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .scope = scope};
+    job.conn = pool_handle(c);
+    if (job.ahead)
+        blob_keep(job.ahead);
     set_rights(&job, c, filter);
     buf_init(&job.filter, 0);
     buf_init(&job.from, 0);
@@ -170,4 +247,22 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
     CHECK(buf_add(&job.from, from) == ERR_OK);
     submit_job(s, &job);
     return ERR_OK;
+}
+
+enum err
+embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
+                  enum standing_scope scope, uint64_t ref)
+{
+    const struct retained_msg_job job = {.ref = ref, .bytes_max = bytes, .scope = scope};
+    return start_job(c, filter, from, job);
+}
+
+enum err
+server_standing_ahead(struct conn *c, struct str filter, size_t bytes, struct read_ahead *ahead,
+                      uint64_t ref)
+{
+    const struct retained_msg_job job = {
+        .ref = ref, .bytes_max = bytes, .scope = STANDING_EARLY, .ahead = ahead};
+    return server_broker(c->server) ? start_job(c, filter, STR(""), job)
+                                    : server_standing(c, filter, STR(""), bytes, job.scope, ref);
 }

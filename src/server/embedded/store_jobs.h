@@ -145,6 +145,8 @@ struct retained_msg_job {
     struct readable          readable; /* with one reference of each member */
     enum standing_scope      scope;
     struct retained_snapshot snapshot; /* empty unless the reader is early */
+    struct read_ahead       *ahead;    /* one reference, or NULL */
+    struct retained_snapshot ahead_snapshot;
 };
 
 enum read_kind {

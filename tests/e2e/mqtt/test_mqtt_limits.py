@@ -111,7 +111,7 @@ def test_ten_thousand_filters_at_once(broker, speed_goal):
         assert w.read() == (0x90, b"\0\1\0" + 10000 * b"\1" + bytes([QUOTA]))
         broker.publish("t/9999/state", "on")
         assert w.read() == (0x32, text(b"t/9999/state") + b"\0\1\0on")
-    assert broker.metric("reads_total") - reads < 1.1 * 10000
+    assert broker.metric("reads_total") - reads < 5  # one for the filters; the broker may read for other reasons, too
     speed_goal("seconds to subscribe to 10,000 filters", time.monotonic() - began, 10)
 
 

@@ -6,14 +6,17 @@
 #include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
 #include "core/types/vector.h"
+#include "front/access.h"
 #include "front/deletions.h"
 #include "front/mqtt/deliver/deliver.h"
 #include "front/mqtt/deliver/history.h"
 #include "front/mqtt/deliver/past.h"
+#include "front/mqtt/deliver/subscribe.h"
 #include "front/mqtt/deliver/winners.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
 #include "front/past.h"
+#include "front/read_ahead.h"
 
 #include <stdlib.h>
 
@@ -24,6 +27,11 @@ enum {
     /* The `upto` of a pass for the skipped messages (past.h).  Below this lsn lie only the messages
      * that came without the log. */
     UPTO_ONLY_PAST = 1,
+    /* These limits keep the turn short that starts to read ahead. */
+    AHEAD_FILTERS_MAX    = 16384,
+    AHEAD_TEXT_BYTES_MAX = 1 << 20,
+    AHEAD_SHAPES_MAX     = 16,
+    PAGES_PER_TURN       = 250,
 };
 
 /* Progress in sending retained messages.  A session has one only while some are pending. */
@@ -44,6 +52,15 @@ struct retained_sender {
     bool     is_repeat;     /* the client has values already */
     bool     sends_cleared; /* the client may hold values that have been cleared since */
 
+    /* The pages of the subscriptions that follow `filter`.  Any further read replaces them, so that
+     * the client never gets an older value after a newer one. */
+    struct {
+        struct read_ahead *read;        /* one reference, or NULL */
+        uint32_t           next;        /* index of the first filter that is not used yet */
+        uint32_t           filters_max; /* for the next read */
+        uint64_t           past_lsn, last_supplied; /* of the pass that has started the read */
+    } ahead;
+
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
     uint32_t       sought_count;
@@ -57,9 +74,25 @@ set_text(struct buf *b, struct str text)
     CHECK(buf_add(b, text) == ERR_OK); /* without a limit */
 }
 
+/* The next read names about twice as many filters as were useful in this one.  So the work stays
+ * linear even if each filter fills a page. */
+static void
+drop_ahead(struct retained_sender *r)
+{
+    if (!r->ahead.read)
+        return;
+    read_ahead_drop(r->ahead.read);
+    r->ahead.read = NULL;
+    r->ahead.filters_max =
+        r->ahead.next < AHEAD_FILTERS_MAX / 2 ? 2 * r->ahead.next + 1 : AHEAD_FILTERS_MAX;
+    r->ahead.next = 0;
+}
+
 static void
 drop_page(struct retained_sender *r)
 {
+    if (r->is_requested)
+        drop_ahead(r); /* the reader's thread may still be filling it */
     if (r->page)
         blob_drop(r->page);
     r->page         = NULL;
@@ -90,6 +123,7 @@ new_sender(struct mqtt_session *s)
     struct retained_sender *r = mem_new(sizeof *r);
     r->session                = s;
     r->timer                  = (struct loop_timer){.fire = on_retry, .ctx = r};
+    r->ahead.filters_max      = AHEAD_FILTERS_MAX;
     vector_init(&r->settled);
     return r;
 }
@@ -101,6 +135,7 @@ schedule_subscription(struct mqtt_session *s, struct subscription *subscription,
         drop_page(s->retained);
         buf_reset(&s->retained->filter);
     }
+    drop_ahead(s->retained); /* those pages may lack messages below the new `upto` */
     subscription->past_sent_lsn = subscription->supplied_sent = 0;
     subscriptions_set_retained(&s->subscriptions, subscription, upto);
 }
@@ -213,6 +248,7 @@ mqtt_retained_on_disconnect(struct retained_sender *r)
     if (r->page && r->next < r->page->count)
         set_text(&r->from, r->page->entry[r->next].topic);
     drop_page(r);
+    drop_ahead(r);
     server_timer(r->session->server, &r->timer, MONO_NEVER);
 }
 
@@ -311,6 +347,8 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
             return false; /* until the client acknowledges a message */
+        if (!conn_may_read(c, e->topic))
+            continue;
         uint64_t position = server_supplied_position(conn_server(c), e);
         if (position == SUPPLIED_PENDING) {
             schedule_retry(r);
@@ -338,16 +376,81 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
     return true;
 }
 
+static enum standing_scope
+choose_scope(struct conn *c, const struct retained_sender *r)
+{
+    if (r->sends_cleared)
+        return STANDING_ERASED;
+    return server_has_unstored(conn_server(c), STR("")) ? STANDING_CLEARED : STANDING_EARLY;
+}
+
+static bool
+is_subscribed_topic(const void *table, struct str topic)
+{
+    struct mqtt_match match = {0};
+    subscriptions_match(table, topic, 0, false, &match);
+    mem_free(match.id);
+    return match.is_matched;
+}
+
+/* Collects the pending filters that directly follow the current one. */
+static void
+prepare_ahead(struct retained_sender *r)
+{
+    const struct subscriptions *table = &r->session->subscriptions;
+    if (table->retained_count < 2 ||
+        (table->index && table->index->shapes.count > AHEAD_SHAPES_MAX))
+        return;
+    uint32_t current = subscriptions_find(table, buf_str(&r->filter))->index;
+    uint32_t count   = table->retained_count - 1;
+    if (count > r->ahead.filters_max)
+        count = r->ahead.filters_max;
+    struct read_ahead *read = read_ahead_new(count);
+    read->may_match         = is_subscribed_topic;
+    read->ctx               = table;
+    for (uint32_t i = 1; i <= count && read->filters.n < AHEAD_TEXT_BYTES_MAX; i++) {
+        const struct subscription *next = table->at[(current + i) % table->count];
+        if (next->retained_upto == 0)
+            break;
+        buf_append(&read->filters, next->filter);
+        buf_append(&read->filters, STR("\0"));
+    }
+    r->ahead.read          = read;
+    r->ahead.past_lsn      = r->past_lsn;
+    r->ahead.last_supplied = r->last_supplied;
+}
+
+/* Returns true if the current filter has been read ahead, and that read covers the current pass.
+ * r->page then has all its messages, or is NULL if there are none. */
+static bool
+take_page_ahead(struct conn *c, struct retained_sender *r)
+{
+    struct read_ahead *read = r->ahead.read;
+    if (!read || r->ahead.next == read->read_count ||
+        !str_eq(str_of((const char *)buf_str(&read->filters).p), buf_str(&r->filter)) ||
+        r->ahead.past_lsn != r->past_lsn || r->ahead.last_supplied != r->last_supplied ||
+        choose_scope(c, r) != STANDING_EARLY)
+        return false;
+    buf_consume(&read->filters, r->filter.n + 1);
+    r->page                     = read->page[r->ahead.next];
+    read->page[r->ahead.next++] = NULL;
+    r->is_last                  = true;
+    return true;
+}
+
 static void
 request_page(struct conn *c, struct retained_sender *r)
 {
-    enum standing_scope scope = r->sends_cleared                               ? STANDING_ERASED
-                                : server_has_unstored(conn_server(c), STR("")) ? STANDING_CLEARED
-                                                                               : STANDING_EARLY;
+    enum standing_scope scope  = choose_scope(c, r);
+    struct str          filter = buf_str(&r->filter), from = buf_str(&r->from);
+    drop_ahead(r);
+    if (scope == STANDING_EARLY && from.n == 0)
+        prepare_ahead(r);
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
-    r->serial = ++mqtt_server_of(c)->retained_read_count;
-    enum err e =
-        server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, scope, r->serial);
+    r->serial       = ++mqtt_server_of(c)->retained_read_count;
+    enum err e      = r->ahead.read
+                          ? server_standing_ahead(c, filter, PAGE_BYTES, r->ahead.read, r->serial)
+                          : server_standing(c, filter, from, PAGE_BYTES, scope, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);
@@ -389,16 +492,28 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
     if (!r)
         return true;
     if (mqtt_absence_delays_retained(m->absence, m->sub) || is_repeat_premature(m->session)) {
+        drop_ahead(r); /* newer messages may overtake these pages */
         schedule_retry(r);
         return true;
     }
-    while ((subscription = next_subscription(r))) {
+    if (mqtt_filter_request_is_running(m))
+        return false; /* one read will serve all filters of the packet */
+    for (uint32_t page_count = 0; (subscription = next_subscription(r)); page_count++) {
         bool has_begun = r->page || r->is_requested || r->from.n > 0;
         if (subscription->retained_upto == UPTO_ONLY_PAST && !has_begun &&
             !has_read_past(m->session)) {
             buf_reset(&r->filter);
+            drop_ahead(r);
             schedule_retry(r);
             return true;
+        }
+        if (page_count == PAGES_PER_TURN) {
+            conn_again(c);
+            return false;
+        }
+        if (!has_begun && take_page_ahead(c, r) && !r->page) {
+            finish_subscription(r, subscription);
+            continue;
         }
         if (!await_page(c, r) || !send_page(c, m, r, subscription))
             return false;

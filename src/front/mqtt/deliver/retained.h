@@ -2,7 +2,8 @@
  *
  * A filter such as "#" can match more retained messages than fit into memory.  The broker therefore
  * reads them from the store one page at a time, as fast as the client accepts them.  It handles one
- * subscription after another, each in the order of the topic names.
+ * subscription after another, each in the order of the topic names.  One read can bring the pages
+ * of many subscriptions (front/read_ahead.h).
  *
  * Until the last retained message is sent, the client receives no new messages from the log.  So a
  * retained message never arrives after a newer message of its topic.  A retained message is skipped

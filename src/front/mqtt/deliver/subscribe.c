@@ -67,6 +67,12 @@ mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_pa
     return true;
 }
 
+bool
+mqtt_filter_request_is_running(const struct mqtt_conn *m)
+{
+    return m->filter_request && !m->filter_request->is_waiting;
+}
+
 void
 mqtt_filter_request_free(struct mqtt_conn *m)
 {
@@ -323,6 +329,8 @@ subscribe_sys(const struct mqtt_conn *m, const struct mqtt_packet *p)
     struct mqtt_filter f;
     while (mqtt_filter_next(p, &rest, &f)) {
         mqtt_history_split_filter(&f.text, &from);
+        if (!str_starts(f.text, STR("$SYS")))
+            continue; /* thousands of lookups would make this turn long */
         const struct subscription *subscription =
             subscriptions_find(&m->session->subscriptions, f.text);
         if (subscription)

@@ -29,6 +29,9 @@ MUST_USE enum err mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m,
 bool mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p,
                              size_t *used);
 
+/* Returns true if the next turn will handle further filters of a packet. */
+bool mqtt_filter_request_is_running(const struct mqtt_conn *m);
+
 /* Frees the conn's filter request, if there is one.  Call it when the conn closes; mqtt_subscribe()
  * and mqtt_unsubscribe() call it themselves before they return OK.  The filters that were handled
  * so far stay in effect, and the packet gets no answer. */
