@@ -105,9 +105,8 @@ warn_of_absent_member(struct job *j, const struct view *member)
     if (json_bool(view_get(member, "reachable"), &is_reachable) && !is_reachable)
         fprintf(j->report,
                 "warning: the broker %.*s is unreachable, and may have alarms or boards that "
-                "still use the old name: %s when it is back\n",
-                STR_ARG(view_raw(member, "address")),
-                j->moves ? "repeat this command" : "repeat this command with --move");
+                "still use the old name: repeat this command when it is back\n",
+                STR_ARG(view_raw(member, "address")));
 }
 
 static void
@@ -285,7 +284,8 @@ uses_report(struct hearsay *h, const struct options *o, const struct view *renam
         series_name_parse(str_of(o->operand[1]), &j.r.to))
         return EXIT_OK;
     j.r.factor = arena_copy(&j.arena, view_raw(rename, "factor"));
-    visit_list(&j, "/cluster", "members", warn_of_absent_member);
+    if (j.moves)
+        visit_list(&j, "/cluster", "members", warn_of_absent_member);
     visit_list(&j, "/cluster", "differences", visit_difference);
     visit_list(&j, "/sections", "sections", visit_section);
     visit_list(&j, "/alarms", "muted", visit_mute);
