@@ -1,6 +1,7 @@
 // Shows the view that the URL names, and signs users in and out.
 
 import "./devices.js"; // first, so that the modules about devices are neighbours in the bundle, which then packs better
+import "./board.js";
 import * as alarms from "./alarms.js";
 import * as attention from "./attention.js";
 import * as boards from "./boards.js";
