@@ -116,6 +116,8 @@ bool conn_has_right(const struct conn *c, enum right right);
 /* Returns true if the user has the role "viewer".  Such a user may read, but must leave no trace
  * that concerns other clients: it changes no work group, joins no share, and keeps no session. */
 bool conn_is_viewer(const struct conn *c);
+/* Returns true if the user has a rule that denies reading, which also binds a role. */
+bool conn_has_denied_topics(const struct conn *c);
 
 /* Returns true if the topic is the state of an alarm, which no client may publish. */
 bool server_is_alarm_topic(const struct server *s, struct str topic);

@@ -128,7 +128,7 @@ export async function ask(path, {once = false, ...options} = {}) {
 
 export const askJson = async (path, options) => (await ask(path, options)).json();
 
-const NO_RIGHTS = {user: "", read: false, statistics: false, points: false, monitor: false, viewer: false, admin: false};
+const NO_RIGHTS = {user: "", read: false, statistics: false, points: false, monitor: false, viewer: false, restricted: false, admin: false};
 /** The answer of GET /rights. The views make no request that these rights forbid, because the broker would list it as a refusal. */
 export const rights = {...NO_RIGHTS};
 
@@ -136,7 +136,7 @@ export const rights = {...NO_RIGHTS};
 export const mayList = () => rights.read || rights.user !== "";
 
 /** Returns whether the user is known to have the right to every topic. */
-export const seesAll = () => rights.admin || rights.viewer;
+export const seesAll = () => (rights.admin || rights.viewer) && !rights.restricted;
 
 /** Fills `rights`. If the broker refuses the question, as it does for a saved login that no longer works, the user has none. */
 export async function learnRights() {

@@ -89,7 +89,9 @@ const ZIGBEE = [
 
 /** @type {(base: string, name: string, facts: Partial<Part>) => Part} */
 function makeZigbeePart(base, name, facts) {
-  const availability = [...willAt(`${base}/${name}/availability`), ...willAt(`${base}/bridge/state`)];
+  // A bridge that is online says nothing about its devices.
+  const bridge = willAt(`${base}/bridge/state`).map(will => ({...will, online: []}));
+  const availability = [...willAt(`${base}/${name}/availability`), ...bridge];
   return makePart(`${base}/${name}`, {name: lineOf(name), availability, ...facts});
 }
 

@@ -36,6 +36,8 @@ http_rights(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         render(&h->text, STR(",\"points\":true"));
     if (conn_is_viewer(c))
         render(&h->text, STR(",\"viewer\":true"));
+    if (conn_has_denied_topics(c))
+        render(&h->text, STR(",\"restricted\":true"));
     render(&h->text, STR("}\n"));
     http_reply_json(c, h, buf_str(&h->text));
     return ERR_OK;

@@ -238,6 +238,12 @@ conn_is_viewer(const struct conn *c)
 }
 
 bool
+conn_has_denied_topics(const struct conn *c)
+{
+    return c->may[DENY_SUBSCRIBE] != NULL;
+}
+
+bool
 server_is_alarm_topic(const struct server *s, struct str topic)
 {
     return alarm_topic_is_of(s->alarms.existing, topic);

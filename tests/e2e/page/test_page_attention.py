@@ -7,7 +7,7 @@ import pytest
 from support import mqtt
 from support.browser_page import PHONE, Page
 from support.cluster import free_ports, wait_for
-from support.house import HOSTILE, add_user, announcement, publish_all, publish_lines, save_board
+from support.house import HOSTILE, add_user, announcement, login, publish_all, publish_lines, save_board
 from support.mixed_house import retain
 
 pytestmark = pytest.mark.long
@@ -151,6 +151,29 @@ def test_a_partial_look_is_not_all_right(cluster, tmp_path):
         for words in ("has left out 5,500 topics", "Only 10,000 of 10,501 topics", "“warm” gets no usable value"):
             page.wait("#unchecked", words, timeout=60)
         page.wait("#verdict", "Not everything could be checked")
+
+
+@pytest.mark.parametrize(
+    "rights", [{"role": "viewer", "deny_subscribe": ["cellar/#"]}, {"subscribe": ["hall/#"]}], ids=["viewer", "user"]
+)
+def test_a_restricted_user_is_not_reassured(broker, rights):
+    """Broken if a denied topic counts as checked, or the user's visit looks like a refused device."""
+    retain(broker, [("cellar/probe", {"water_leak": True}), ("hall/probe", {"temperature": 20})])
+    add_user(broker, "kid", **rights)
+    with Page(broker.url("/"), extraHTTPHeaders=login("kid", "kid-secret")) as page:
+        page.wait("#verdict", "No problems in what you may see")
+        page.go("#device/hall/probe")
+        page.wait("#device-charts .legend", "20")
+    assert broker.http("GET", "/refusals").json()["refusals"] == []
+
+
+def test_a_bridge_does_not_vouch_for_its_devices(broker):
+    """Broken if a Zigbee device without a will is online merely because Zigbee2MQTT is."""
+    retain(broker, [("zigbee2mqtt/bridge/state", {"state": "online"}), ("zigbee2mqtt/hall", {"temperature": 20})])
+    with Page(broker.url("/#device/zigbee2mqtt/hall")) as page:
+        page.wait("#device-connection", "does not report whether it is online")
+        retain(broker, [("zigbee2mqtt/bridge/state", {"state": "offline"})])
+        page.wait("#device-connection", "Offline for")
 
 
 def test_the_tabs_follow_the_contents(broker):

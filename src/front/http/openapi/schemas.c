@@ -552,6 +552,7 @@ static const struct api_field rights[] = {
     {"points?", "boolean", "true if it may list the statistics of some written points"},
     {"monitor", "boolean", "it may see the cluster and its clients"},
     {"viewer?", "boolean", "true if it may only look"},
+    {"restricted?", "boolean", "true if a rule denies it some topics for reading"},
     {"admin", "boolean", "it may do everything"},
     {0},
 };
