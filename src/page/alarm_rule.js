@@ -97,7 +97,7 @@ function messageOf(rule) {
  * @param {Rule} rule
  */
 export function notificationOf(rule) {
-  const name = nameOf(rule);
+  const name = nameOf(rule).replaceAll('"', "”"); // an option cannot have both kinds of quotes and a "#"
   const {read} = new TextEncoder().encodeInto(name, new Uint8Array(TITLE_BYTES_MAX));
   const {href} = new URL(hashOfChart([rule], {since: "1d"}), location.origin + location.pathname);
   return {

@@ -47,6 +47,12 @@ export async function readAlarms(signal) {
 }
 
 /**
+ * Returns a few words for a tile or a card. The names that the web UI suggests for alarms only repeat its heading.
+ * @param {AlarmState} alarm
+ */
+export const labelOfAlarm = ({alarm, message}) => /, which is (.+)\.$/.exec(message)?.[1] ?? alarm;
+
+/**
  * Returns whether an alarm watches this value. An alarm that names no field watches its whole topic.
  * @param {AlarmState} alarm
  * @param {{topic: string, field: string}} source its topic may be a filter

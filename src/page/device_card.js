@@ -1,6 +1,6 @@
 // The card of a device: its values, and what is wrong with it. The view Devices and a device's page both show it.
 
-import {watches} from "./alarm_states.js";
+import {labelOfAlarm, watches} from "./alarm_states.js";
 import {absenceAt} from "./devices.js";
 import {hashOfDevice} from "./directory.js";
 import {editNames} from "./name_form.js";
@@ -204,7 +204,7 @@ export class Card {
     );
     setText(
       this.alarm,
-      [...new Set([...this.alarms.map(one => `Alarm: ${visible(one.alarm)}`), ...this.alerts])].join(" · "),
+      [...new Set([...this.alarms.map(one => `Alarm: ${visible(labelOfAlarm(one))}`), ...this.alerts])].join(" · "),
     );
     element.classList.toggle("trouble", this.trouble >= 2);
     element.classList.toggle("mild", this.trouble === 2);

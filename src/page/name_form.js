@@ -24,6 +24,14 @@ const [name, room] = ["naming-name", "naming-room"].map(id => findAs(id, HTMLInp
 const save = findAs("naming-save", HTMLButtonElement);
 /** @type {Row[]} */
 let rows = [];
+/** @type {Map<HTMLInputElement, string>} the value of each control when the dialog opened */
+let opened = new Map();
+
+/**
+ * A control that the user has left alone must not undo what somebody else has saved meanwhile.
+ * @type {(control: HTMLInputElement, saved?: string) => string}
+ */
+const readControl = (control, saved) => (control.value === opened.get(control) && saved) || control.value.trim();
 
 /**
  * @param {Source} source
@@ -73,6 +81,7 @@ export function editNames(device, first = []) {
     ...[...new Set(devices.map(one => one.area))].filter(Boolean).map(one => new Option(one)),
   );
   setText(part("problem"), "");
+  opened = new Map([name, room, ...rows.flatMap(row => row.controls)].map(control => [control, control.value]));
   dialog.showModal();
   name.select();
 }
@@ -98,13 +107,15 @@ const withoutBlanks = object => Object.fromEntries(Object.entries(object).filter
 /** @param {string} topic */
 async function saveTopic(topic) {
   const before = await readNames(topic);
-  const [device, area] = [name, room].map(input => input.value.trim());
+  const [device, area] = [readControl(name, before.name), readControl(room, before.room)];
   const isShared = new Set(valuesAt(topic).map(value => value.device)).size > 1;
   const fields = new Map(Object.entries(before.fields ?? {}));
   for (const {field, controls} of rows.filter(row => row.topic === topic)) {
-    const entered = Object.fromEntries(controls.map(control => [control.name, control.value.trim()]));
+    /** @type {Record<string, string>} */
+    const saved = {...fields.get(field)};
+    const entered = Object.fromEntries(controls.map(one => [one.name, readControl(one, saved[one.name])]));
     const own = withoutBlanks({
-      ...fields.get(field),
+      ...saved,
       ...entered,
       device: isShared ? device : "",
       room: isShared ? area : "",

@@ -21,7 +21,7 @@ export const NAMES = "$names/";
  */
 export function parseNames(body) {
   const record = parseJson(body);
-  const entries = Object.entries(typeof record.fields === "object" ? (record.fields ?? {}) : {});
+  const entries = Object.entries(parseJson(JSON.stringify(record.fields ?? {})));
   if (entries.length > VALUES_MAX) throw new Error(`It has more than ${VALUES_MAX} fields.`);
   const fields = new Map();
   for (const [field, own] of entries.filter(([path]) => isValidField(path))) {

@@ -47,7 +47,8 @@ function isCompatible(a, b) {
   const [first, second] = [a, b].map(value => statesAtZeroAndOne(value)?.[1].isOn);
   const isSameUnit = a.unit === b.unit || [a, b].some(value => ["", "°"].includes(value.unit));
   const [scaleA, scaleB] = [a, b].map(({scale}) => `${scale?.factor ?? 1} ${scale?.offset ?? 0}`);
-  return isSameUnit && scaleA === scaleB && (first ?? second) === (second ?? first);
+  const isSameKind = first === second || ((first === undefined || second === undefined) && !a.unit && !b.unit);
+  return isSameUnit && scaleA === scaleB && isSameKind;
 }
 
 /** @type {((value: Value) => string)[]} what two values may have in common, with the surest sign first */

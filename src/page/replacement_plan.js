@@ -151,5 +151,11 @@ export async function planReplacement(pairs) {
       .map(({kind, name, broker}) => ({what: `${KINDS[kind]} “${name}”`, problem: `check it at the broker ${broker}`})),
     ...(await Promise.all(boards.map(name => planBoard(pairs, name)))).flat(),
     ...history,
+    ...pairs
+      .filter(({from, to}) => from.isMeter && !to)
+      .map(({from}) => ({what: `History of ${from.name}`, problem: "for another unit, use “hearsay rename --factor”"})),
+    ...(cluster?.members.some((/** @type {any} */ one) => one.reachable === false)
+      ? [{what: "Changes at an unreachable broker", problem: "repeat this when it is back"}]
+      : []),
   ];
 }

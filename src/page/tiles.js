@@ -2,6 +2,7 @@
 // device is offline, the announced `expire_after` has passed, or its regular messages have stopped. It says so in
 // words, and also names what its device reports, such as a low battery.
 
+import {labelOfAlarm} from "./alarm_states.js";
 import {alarmsOf} from "./attention.js";
 import {seesAll} from "./broker.js";
 import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
@@ -81,7 +82,7 @@ class Tile {
       return !words ? [] : values.length > 1 ? `${device} · ${words}` : words;
     });
     const alarms = alarmsOf(this.sources);
-    setText(this.alarm, alarms.length > 0 ? `Alarm: ${listOf(alarms.map(one => one.alarm))}` : "");
+    setText(this.alarm, alarms.length > 0 ? `Alarm: ${listOf(alarms.map(labelOfAlarm))}` : "");
     setText(this.ailment, listOf(ailments));
     this.alarm.title = alarms[0]?.message ?? "";
     this.element.classList.toggle("trouble", alarms.length > 0);

@@ -88,6 +88,20 @@ def test_the_owner_names_a_device(cluster, tmp_path):
 
 
 @pytest.mark.long
+def test_the_dialog_keeps_what_another_user_has_saved(broker):
+    """Broken if a dialog that was opened earlier erases a room or a unit that it has never shown."""
+    retain(broker, [("shed", 4)])
+    with Page(broker.url("/#devices")) as page:
+        page.click("[aria-label='Name shed']")
+        others = {"room": "Garden", "fields": {"": {"unit": "°C"}}}
+        retain(broker, [("$names/shed", others)])
+        page.fill("#naming-name", "Tool shed")
+        page.click("#naming-save")
+        page.wait(".device", "Tool shed")
+    assert read_names(broker) == {"$names/shed": {"name": "Tool shed", **others}}
+
+
+@pytest.mark.long
 def test_names_follow_rights_and_bad_ones_hide_nothing(cluster):
     """Broken if a user learns the name of a topic that it may not read, or a malformed description breaks the list."""
     [broker] = cluster.make(1, args=STATISTICS)
@@ -95,6 +109,7 @@ def test_names_follow_rights_and_bad_ones_hide_nothing(cluster):
     bad = [
         ("$names/open/a", "{"),
         ("$names/open/b", {"fields": {"": {"counter": "x"}}}),
+        ("$names/open/d", {"fields": [None]}),
         ("open/bridge/devices", {}),
         ("tasmota/discovery/1/config", {"ft": "#", "tp": 1}),
     ]

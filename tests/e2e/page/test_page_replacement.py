@@ -82,6 +82,38 @@ def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
 
 
 @pytest.mark.long
+def test_a_name_with_quotes_gets_an_alarm(cluster):
+    """Broken if the dialog suggests a title that the broker refuses, or a card shows the alarm's generated name."""
+    [broker] = cluster.make(1, args=SHARING)
+    add_user(broker, "ada", role="admin")
+    broker.publish("rack", "-3")
+    broker.publish("$names/rack", json.dumps({"name": "The lab's 19\" rack #2"}), headers=RETAIN)
+    with Page(broker.url("/#charts?topic=rack")) as page:
+        add_frost_alarm(page, "usual pace yet")
+        page.click("#alarm-save")
+        page.wait("#toast", "Saved the alarm")
+        page.go("#devices")
+        page.wait(".device", "Alarm: below 1")
+
+
+@pytest.mark.long
+def test_the_dialog_names_what_it_cannot_move(cluster):
+    """Broken if a meter in another unit, or the changes at an absent broker, stay behind without a word."""
+    a, b = cluster.make(2)
+    cluster.wait_linked()
+    a.publish("tele/old/SENSOR", '{"ENERGY":{"Total":4.5,"Power":30}}')
+    a.publish("new/status/switch:0", '{"output":true,"apower":31,"aenergy":{"total":2}}')
+    b.kill()
+    wait_for(lambda: not all(one["reachable"] for one in a.cluster()["members"]), 30, "the loss of the peer")
+    with Page(a.url("/#device/tele/old/SENSOR")) as page:
+        page.click("#device-replace")
+        page("await page.selectOption('#replace-device', {label: 'new'})")
+        page.wait("#replace-staying li:has-text('History of Energy')", "rename --factor")
+        page.wait("#replace-staying", "unreachable broker")
+        assert page.texts("#replace-pairs option:enabled") == ["Nothing", "Nothing", "Power"]
+
+
+@pytest.mark.long
 def test_the_wait_follows_the_pace(cluster, tmp_path):
     """Broken if an outage lengthens the wait, or a nightly pause or a sensor that reports only changes raises false alarms."""
     cases = [  # the pauses in minutes
