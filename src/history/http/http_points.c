@@ -137,6 +137,11 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
     size_t topic_bytes = scratch->n;
     bool   is_packed   = !why && w->packing_rules &&
                      reading_rules_find(w->packing_rules, buf_str(scratch)).omits_lines;
+    if (is_packed && server_statistics_lack_room(conn_server(c)))
+        w->failure = (struct http_problem){
+            507, "disk_full",
+            "the disk is too full for the statistics, which alone keep points with messages = no: "
+            "free some space, or use another broker"};
     if (is_packed)
         packed_write_make_values(p, scratch);
     else if (!why)

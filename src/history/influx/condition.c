@@ -174,7 +174,7 @@ plan_comparison(struct influx_run *r, struct influx_node *n)
     if (is_topic(n->left) && n->right->kind == NODE_NAME)
         influx_fail(r, "invalid condition: a text needs single quotes, as in topic = 'home/hall'");
     if (r->statement->kind != STATEMENT_SELECT && n->op >= OP_LESS)
-        influx_fail(r, "invalid tag comparison operator: SHOW compares tags, with =, !=, =~ or !~");
+        influx_fail(r, "invalid tag comparison operator: compare tags, with =, !=, =~ or !~");
     else if (r->statement->kind == STATEMENT_MEASUREMENTS && n->left->kind == NODE_NAME &&
              n->right->kind == NODE_NUMBER)
         influx_fail(r, "SHOW compares tags, and their values need single quotes");

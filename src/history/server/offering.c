@@ -54,6 +54,12 @@ server_offer_points(struct conn *c, struct offer *offer, offer_done *done)
     return ERR_MORE;
 }
 
+bool
+server_statistics_lack_room(const struct server *s)
+{
+    return !s->statistician->has_room || s->statistician->status.failure == ERR_FULL;
+}
+
 int64_t
 server_take_point_time_ns(struct server *s)
 {

@@ -26,6 +26,9 @@ void server_note_refused_readings(struct server *s, uint64_t count, struct str r
 /* Returns a new reference to the rules that say which lines are packed, or NULL if all lines have
  * to become messages. */
 struct reading_rules *server_keep_packing_rules(struct server *s);
+/* Returns true while the statistics pause for lack of room.  Retention may then remove a packed
+ * write before its points are counted. */
+bool server_statistics_lack_room(const struct server *s);
 
 /* Returns the time for lines without one.  It differs for each call, although the clock has only
  * milliseconds, because points of one time would replace each other. */

@@ -97,7 +97,7 @@ admit_point(struct statistics *st, const struct offered_point *p)
     if (ms < trim_kept_from(st, t, p->topic))
         return TOO_OLD;
     const struct owner *owner = t ? t->owner : owners_find(st, p->topic);
-    if (owner && owner->fills_disk)
+    if (owner && (owner->fills_disk || (p->is_packed && owner->fills_free_space)))
         return DISK_FILLED;
     if (t && is_bare(st, t, ms))
         return BARE_HOUR;
@@ -158,8 +158,9 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
         break;
     case DISK_FILLED:
         buf_sayf(out,
-                 "the database is full: " STATISTICS_FILE " takes three quarters of its file "
-                 "system, and '%.*s#' exceeds its share. Use a larger disk, delete series, or set "
+                 "the database is full: " STATISTICS_FILE
+                 " takes three quarters of its room on the "
+                 "disk, and '%.*s#' exceeds its share. Use a larger disk, delete series, or set "
                  "a shorter time for statistics in a [topic] section",
                  STR_ARG(owners_prefix(p->topic)));
         break;

@@ -264,7 +264,10 @@ find_full_owners(struct statistics *st, double room)
 }
 
 /* The hours of 50,000 series grow by 100 MB a day, and no share of the file system removes them.
- * So a database has to stop growing while a quarter is left for the house and its log. */
+ * So a database has to stop growing while a quarter is left for the house and its log.
+ *
+ * Other files may fill the disk much sooner.  They may also go again, so that erases nothing.  It
+ * stops only packed points, because writers with messages have to work as they did with 0.4.0. */
 static void
 find_owners_that_fill_disk(struct statistics *st)
 {
@@ -273,6 +276,10 @@ find_owners_that_fill_disk(struct statistics *st)
     OWNERS_EACH (o, st)
         o->fills_disk = limit > 0 && st->file_bytes > limit && o->has_no_room &&
                         o->usage.bytes > o->usage.allowed_bytes;
+    const int64_t spare_bytes = st->forecast.spare_bytes;
+    room_divide(st, 0.75 * (double)(st->file_bytes + spare_bytes));
+    OWNERS_EACH (o, st)
+        o->fills_free_space = spare_bytes > 0 && o->usage.bytes > o->usage.allowed_bytes;
 }
 
 /* The owner with the fewest days of readings decides the forecast.  Its topics are cut to the

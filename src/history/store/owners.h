@@ -35,8 +35,9 @@ struct owner {
     int64_t       row_bytes[ROW_TABLES]; /* without the unused parts of their pages */
     int64_t       from_ms[ROW_TABLES];   /* earlier rows have gone for lack of room */
     struct usage  usage;
-    bool          has_no_room; /* for single readings */
-    bool          fills_disk;  /* its rows do, so /write refuses its points */
+    bool          has_no_room;      /* for single readings */
+    bool          fills_disk;       /* its rows do, so /write refuses its points */
+    bool          fills_free_space; /* so /write refuses its packed points */
 };
 
 struct owners {

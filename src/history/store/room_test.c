@@ -140,12 +140,15 @@ a_large_house_leaves_a_database_its_half(void **state)
 }
 
 static bool
-is_refused_as_full(struct site *f, const char *topic)
+is_refused_as_full(struct site *f, const char *topic, bool is_packed)
 {
     struct offered_field field = {STR("a"), READING_NUMBER};
-    struct offered_point point = {
-        .topic = str_of(topic), .time_ns = START_MS * MS_NS, .field = &field, .field_count = 1};
-    struct offer offer = {.point = &point, .count = 1};
+    struct offered_point point = {.topic       = str_of(topic),
+                                  .time_ns     = START_MS * MS_NS,
+                                  .field       = &field,
+                                  .field_count = 1,
+                                  .is_packed   = is_packed};
+    struct offer         offer = {.point = &point, .count = 1};
     statistics_admit(f->st, &offer);
     bool is_full =
         point.is_refused && str_starts(buf_str(&offer.refusal), STR("the database is full"));
@@ -167,18 +170,44 @@ a_database_that_fills_the_disk_keeps_its_hours_and_refuses_points(void **state)
     site_commit(&f);
     f.settings.disk_bytes = statistics_status(f.st).file_bytes * 4 / 3;
     site_wait(&f, 0);
-    assert_false(is_refused_as_full(&f, SERVERS "0"));
+    assert_false(is_refused_as_full(&f, SERVERS "0", false));
     f.settings.disk_bytes /= 2;
     site_restart(&f);
     assert_int_equal(site_query(&f, "SELECT count(*) " SERVER_ROWS "3600"), 40 * 24);
-    assert_true(is_refused_as_full(&f, SERVERS "0") && is_refused_as_full(&f, SERVERS "new"));
-    assert_false(is_refused_as_full(&f, GARDEN "0"));
+    assert_true(is_refused_as_full(&f, SERVERS "0", false) &&
+                is_refused_as_full(&f, SERVERS "new", false));
+    assert_false(is_refused_as_full(&f, GARDEN "0", false));
     assert_int_equal(count_samples(&f, METER "0", SPAN_ALL), 24);
 
     f.settings.keep_ms = 65 * DAY_MS;
     site_wait(&f, 0);
     site_commit(&f);
-    assert_false(is_refused_as_full(&f, SERVERS "0"));
+    assert_false(is_refused_as_full(&f, SERVERS "0", false));
+    site_close(&f);
+}
+
+/* Broken if a database on a large but crowded disk grew until all statistics paused. */
+static void
+a_database_without_messages_leaves_the_last_free_space(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    write_readings(&f, GARDEN, 1, days_ago(300, 299), HOUR_MS);
+    write_readings(&f, SERVERS, 5, days_ago(100, 60), HOUR_MS);
+    site_restart(&f);
+    site_commit(&f);
+    const uint64_t bytes  = statistics_status(f.st).file_bytes;
+    f.settings.disk_bytes = 100 * bytes;
+    for (int round = 0; round < 3; round++) {
+        const bool is_crowded  = round == 1;
+        f.settings.spare_bytes = is_crowded ? bytes / 4 : bytes;
+        site_wait(&f, 0);
+        assert_int_equal(is_refused_as_full(&f, SERVERS "0", true), is_crowded);
+        assert_false(is_refused_as_full(&f, SERVERS "0", false));
+        assert_false(is_refused_as_full(&f, GARDEN "0", true));
+    }
+    assert_int_equal(count_samples(&f, SERVERS "0", SPAN_ALL), 40 * 24);
     site_close(&f);
 }
 
@@ -495,6 +524,7 @@ main(void)
         cmocka_unit_test(the_largest_database_pays_with_steps_then_readings_then_hours),
         cmocka_unit_test(a_large_house_leaves_a_database_its_half),
         cmocka_unit_test(a_database_that_fills_the_disk_keeps_its_hours_and_refuses_points),
+        cmocka_unit_test(a_database_without_messages_leaves_the_last_free_space),
         cmocka_unit_test(the_last_tenth_of_the_series_is_for_small_owners),
         cmocka_unit_test(a_section_shortens_the_life_of_its_topics),
         cmocka_unit_test(the_forecast_counts_rows),

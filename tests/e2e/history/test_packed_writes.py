@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from support.cluster import free_ports, hearsay, wait_for
+from support.disk import MiB, SmallDisk, runs_as_root
 from support.line_protocol import OLD, select, start, write
 from support.mixed_cluster import Versioned
 from support.releases import build
@@ -43,6 +44,20 @@ def test_a_large_request_becomes_several_writes(cluster):
     write(broker, "".join(f'm t="{text}" {at}\n' for at, text in rows))
     assert select(broker, "SELECT t FROM m") == rows
     assert len(broker.sqlite(WRITES)) == 3
+
+
+@pytest.mark.long
+@runs_as_root
+def test_paused_statistics_acknowledge_no_packed_point(cluster):
+    disk = SmallDisk(os.path.join(cluster.folder, "hearsay-data"), 64 * MiB)
+    cluster.closers.append(disk.close)
+    broker = start(cluster, "--disk-reserve", "8M", *configure(cluster))
+    write(broker, f"m v=1 {OLD}")
+    disk.eat(leave=12 * MiB)
+    wait_for(lambda: broker.cluster()["statistics"]["state"] == "paused", 20, "the pause")
+    assert "free some space" in write(broker, f"m v=2 {OLD + 1}", status=507)
+    assert broker.http("POST", "/write?db=other", "m v=3").status == 204
+    assert select(broker, "SELECT v FROM m") == [[OLD, 1]]
 
 
 @pytest.mark.long
