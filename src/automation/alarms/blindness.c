@@ -19,8 +19,8 @@ find_reason(struct blindness *b, const struct automaton *a)
         struct str filter = bridge_rules_match(&a->rules, topic)->from;
         snprintf(
             b->reason, sizeof b->reason,
-            "it has not heard from %llu topic%s of %.*s, which may be dead or may be reporting "
-            "to a broker that is out of reach or cannot serve: check the devices and the "
+            "it has not heard from %llu topic%s of %.*s, which may be dead or " BLINDNESS_UNHEARD
+            ": check the devices and the "
             "network, or forget that broker if it is gone for good",
             (unsigned long long)count, count > 1 ? "s" : "",
             STR_ARG(filter.n <= 200 ? filter : STR("the section")));

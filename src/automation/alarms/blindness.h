@@ -16,6 +16,7 @@
 #define BLINDNESS_FULL_DISK                                                                        \
     "readings are lost while the disk is full, fails or hangs, and the alarm cannot judge "        \
     "those that are refused: check the disk"
+#define BLINDNESS_UNHEARD "may be reporting to a broker that is out of reach or cannot serve"
 
 struct automaton;
 

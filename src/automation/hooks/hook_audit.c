@@ -385,7 +385,7 @@ end_correction(struct hook_audit *a, struct hook_state state, bool is_accepted)
         give_up_state(a, state);
     if (is_accepted && state.lane != 0) {
         hook_merge_close_lane(a->owner.merger, state.lane, server_now(a->server));
-        if (state.lamport <= a->waiting_stamp)
+        if (state.lamport <= a->waiting_stamp || a->diskless_since.ms != MONO_NEVER.ms)
             hook_cover_on_unstored(&a->cover, state.topic, state.lamport);
     }
 }
@@ -710,6 +710,35 @@ take_waiting_states(struct hook_audit *a)
     }
 }
 
+static bool
+posts_without_disk(const struct hook_audit *a)
+{
+    return mono_since(server_now(a->server), a->diskless_since) >= DISKLESS_MS;
+}
+
+/* A merged state may have been stored a minute before the disk became full. */
+static bool
+has_stranded_states(const struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        if (NOTE_OF(node)->debt.lamport != 0 && !NOTE_OF(node)->present)
+            return (*a->owner.options)->merges;
+    }
+    return false;
+}
+
+/* Replaces compare_with_note() while the group stands still, and stored states may be outdated. */
+static bool
+take_stranded_state(struct hook_audit *a, struct page *page)
+{
+    struct note *n = map_get(&a->by_topic, hook_state_of(page->entry).topic);
+    if (!n || n->present || n->debt.lamport != page->entry->lamport)
+        return false;
+    plan_correction(a, n, page);
+    return true;
+}
+
 /* Returns whether the note has been compared for long enough, as the cluster is now. */
 static bool
 is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono now)
@@ -743,13 +772,14 @@ on_piece_read(struct newest_scan *newest)
     struct hook_audit *a         = scan->audit;
     bool               is_wanted = a && server_stop_phase(a->server) == STOP_NONE;
     for (uint32_t i = 0; i < newest->count; i++)
-        if (!is_wanted || !compare_with_note(a, newest->page[i]))
+        if (!is_wanted ||
+            !(posts_without_disk(a) ? take_stranded_state : compare_with_note)(a, newest->page[i]))
             page_drop(newest->page[i]);
     if (is_wanted && newest->err == ERR_MORE) {
         server_scan_newest(a->server, newest);
         return;
     }
-    if (is_wanted && newest->err == ERR_OK)
+    if (is_wanted && newest->err == ERR_OK && !posts_without_disk(a))
         end_round(a);
     if (a)
         a->scan = NULL;
@@ -800,9 +830,9 @@ begin_round(void *ctx)
         a->diskless_since.ms == MONO_NEVER.ms)
         return;
     server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
-    if (mono_since(now, a->diskless_since) >= DISKLESS_MS)
+    if (posts_without_disk(a))
         take_waiting_states(a);
-    else if (!a->scan && is_steady && !awaits_peer(a))
+    if (!a->scan && (posts_without_disk(a) ? has_stranded_states(a) : is_steady && !awaits_peer(a)))
         begin_scan(a);
 }
 

@@ -5,6 +5,9 @@
 #include "core/topics/alarm_topic.h"
 #include "core/types/types_retained.h"
 #include "automation/alarms/alarm_state.h"
+#include "automation/alarms/blindness.h"
+
+#define ANY_DISK UINT64_MAX
 
 enum {
     GRACE_SCANS = 30,
@@ -40,6 +43,9 @@ find_symptom(const struct hook_cover *c, const struct entry *state)
         return (struct symptom){0};
     if (filter_match(STR("$SYS/sections/alarm/+"), subject) && headers_have_qos_0(state->headers))
         return (struct symptom){hash64(state->origin), true};
+    if (filter_match(STR("$SYS/sections/alarm/+"), subject) && !c->is_member_absent &&
+        str_holds(state->body, STR(BLINDNESS_UNHEARD)))
+        return (struct symptom){ANY_DISK, false};
     if (filter_match(STR("$SYS/brokers/+/gone"), subject) && !c->is_member_absent)
         return (struct symptom){broker, true};
     if (filter_match(STR("$SYS/brokers/+/disk"), subject))
@@ -55,7 +61,7 @@ has_speaker(struct hook_cover *c, const struct entry *state)
     const uint64_t disk = find_symptom(c, state).disk;
     for (struct list *at = c->rows.next; at != &c->rows && ROW_OF(at)->spoken_disk != 0;
          at              = at->next)
-        if (ROW_OF(at)->spoken_disk == disk)
+        if (ROW_OF(at)->spoken_disk == disk || disk == ANY_DISK)
             return true;
     return false;
 }

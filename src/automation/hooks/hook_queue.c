@@ -91,8 +91,10 @@ hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *con
     JOB_OF(earlier)->holds_another = true;
     if (JOB_OF(earlier)->lane != 0 && job->lane != 0) /* the job must not wait for another lane */
         JOB_OF(earlier)->lane = job->lane;
-    if (job->held_until.ms == 0)
+    if (job->held_until.ms == 0) {
         job->held_until = mono_after(now, HOOK_HOLD_MS);
+        q->probe_ms = lesser(q->probe_ms, HOOK_PROBE_MS_MAX); /* the earlier job probes for it */
+    }
     return !mono_reached(now, job->held_until);
 }
 

@@ -255,6 +255,17 @@ SCENARIO(a_failing_endpoint_does_not_split_a_summary)
     expect_after(TURN_MS, "on on*19");
 }
 
+SCENARIO(a_new_state_of_the_same_topic_shortens_the_wait_for_a_missing_url)
+{
+    start_with(1, "no", "");
+    status = 404;
+    set_plugs(A, 1, 1, 1);
+    world_run_for(UINT64_C(20) * MINUTE_MS);
+    status = 200;
+    set_plugs(A, 1, 1, 0);
+    expect_within(31000, *heard != '\0');
+}
+
 SCENARIO(a_rejected_state_takes_no_others_along)
 {
     start_with(1, "no", "attempts = 1");
@@ -336,6 +347,31 @@ SCENARIO(states_are_merged_on_a_full_disk_and_not_repeated_afterwards)
     expect_after(35000, "on on*10 on*5");
     disk_set_full(A, false);
     expect_after(UINT64_C(2) * TURN_MS, "on on*10 on*5 off");
+}
+
+SCENARIO(states_that_wait_when_the_disk_fills_are_posted_once)
+{
+    start_with(1, "yes", "");
+    set_plugs(A, 1, 4, 1);
+    expect_after(15000, "on");
+    disk_set_full(A, true);
+    expect_after(UINT64_C(3) * TURN_MS, "on on on*3");
+    disk_set_full(A, false);
+    expect_after(UINT64_C(2) * TURN_MS, "on on on*3 off");
+}
+
+SCENARIO(a_peers_full_disk_speaks_for_the_alarms_that_miss_its_devices)
+{
+    start_with(2, "yes", name_plugs(2, "silent = 20s"));
+    set_plugs(A, 1, 2, 0);
+    disk_set_full(A, true);
+    expect_after(UINT64_C(6) * TURN_MS, "on");
+    disk_set_full(A, false);
+    for (int i = 0; i < 12; i++) {
+        world_run_for(10000);
+        set_plugs(A, 1, 2, 0);
+    }
+    expect_text(heard, "on off");
 }
 
 SCENARIOS_MAIN
