@@ -359,7 +359,9 @@ put_details(const struct view *one, bool is_elsewhere)
          (value_time->kind == JSON_KIND_STRING && !str_eq(since->raw, value_time->raw)))) {
         put_section(is_lacking ? "no value" : "quietest", one);
         put(": a topic has had no value since %.*s", since);
-        put("; topics without a value: %.*s\n", lacking);
+        if (is_lacking)
+            put("; topics without a value: %.*s", lacking);
+        putchar('\n');
     }
     if (error && error->kind == JSON_KIND_STRING) {
         put_section("last error", one);

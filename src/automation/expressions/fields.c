@@ -119,7 +119,8 @@ bool
 fields_is_placeholder(struct str text)
 {
     return str_eq_nocase(text, STR("null")) || str_eq_nocase(text, STR("nan")) ||
-           str_eq_nocase(text, STR("unavailable")) || str_eq_nocase(text, STR("unknown"));
+           str_eq_nocase(text, STR("-nan")) || str_eq_nocase(text, STR("unavailable")) ||
+           str_eq_nocase(text, STR("unknown"));
 }
 
 uint64_t

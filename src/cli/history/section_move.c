@@ -107,6 +107,8 @@ move_match(struct move *m, struct str value, const struct str *group)
     m->reads_unmoved |= is_own && !is_moved;
     const struct str field     = r->to.field.p ? double_quotes(m, r->to.field) : group[FIELD];
     bool             is_scaled = r->factor.n > 0 && str_eq_nocase(group[FUNCTION], STR("value"));
+    if (is_moved && r->factor.n > 0 && !is_scaled)
+        m->problem = "text() cannot be scaled: check that it expects the new unit";
     if (!is_moved || (is_own && !is_scaled && str_eq(field, group[FIELD])))
         return false;
     if (is_scaled && str_eq(from, to) && str_eq(field, group[FIELD]))

@@ -84,6 +84,7 @@ COMMAND_MOVES = [
     ("s/a x", "republish", "topic = s/+ -> out/+{|; topic = x -> out/a}", None),
     ("a b", "hook", "topic = {a|b}; url = http://127.0.0.1:9/{key|(hidden)}", None),
     ("a a --factor=1000 --at=now", "alarm", "topic = a; when = value() > 2", "new unit"),
+    ("a b --factor=1000", "republish", "topic = a -> kw; body = text('e')", "new unit"),
     ("a#t b#t", "alarm", "topic = a; silent = 1h", "whole topic"),
     ("a#t b#u", "hook", "topic = +; url = http://127.0.0.1:9; body = {value('t')|(hidden)}", "secret"),
 ]

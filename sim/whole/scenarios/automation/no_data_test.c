@@ -273,7 +273,8 @@ SCENARIO(neither_a_dead_sensor_nor_a_pending_breach_is_called_normal)
     expect_that(says("Sink is reporting again, but"));
     report("room/1", "leak", 6);
     expect_that(says("is on for Sink"));
-    report("room/1", "unavailable", 22);
+    report("room/1", "-nan", 2); /* as printf() writes it */
+    report("room/1", "unavailable", 20);
     expect_text(states(), "no-data off on no-data");
 }
 
