@@ -145,12 +145,13 @@ def test_announcements_name_values_everywhere_and_bad_ones_hide_nothing(broker):
         assert cards["Farm"] == {name + "raw" * (name in ("Unknown", "Hex")): form[4] for name, form in FORMS.items()}
         assert cards["Barn"] == {"Yield": "7.5 kWh", "Battery": "3 %", "Gap": "15"}
         assert [values for name, values in cards.items() if name.startswith(HOSTILE)] == [{HOSTILE + "raw": HOSTILE}]
-        assert page.texts(".device.trouble.stale:first-child h2") == ["Barn"] and page.texts("img") == []
+        page.wait(".device.trouble.stale:first-child h2", "Barn")
+        assert page.texts("img") == []
         assert page.text("#devices-note") == ""
         page.click("#devices-rejected summary")
         page.check()
         page.fill("#find-device", "yield")
-        assert page.texts(".device h2") == ["Barn"]
+        page.wait(".device:only-child h2", "Barn")
         page.click(".device >> text=Yield")
         page.wait("#chart-name", "Barn › Yield")
         page.wait(".legend .as-meter", "kWh")
