@@ -74,7 +74,7 @@ history_find_fault(struct server *s, const char *broker, struct layer_fault *fau
     }
     h->lost_count = r.status.missed + r.status.refused;
     bool has_lost = h->watched_s < h->loss_until_s || strcmp(r.state, "damaged") == 0;
-    if (has_lost || r.status.room == ROOM_NONE)
+    if (has_lost || r.status.room >= ROOM_NONE)
         buf_sayf(&fault->sentence, "The statistics of the broker %s have %s: see 'hearsay status'.",
                  broker, has_lost ? "lost readings" : "no room for readings");
 }

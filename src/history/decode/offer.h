@@ -29,6 +29,7 @@ struct offer {
      * point, which is then published for the sake of its numbers. */
     struct buf refusal;
     uint64_t   over_limit_count; /* grows by the readings of the points that a limit refuses */
+    bool lacks_room; /* for a packed point, so the writer has to repeat the whole request later */
 };
 
 #endif

@@ -137,11 +137,6 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
     size_t topic_bytes = scratch->n;
     bool   is_packed   = !why && w->packing_rules &&
                      reading_rules_find(w->packing_rules, buf_str(scratch)).omits_lines;
-    if (is_packed && server_statistics_lack_room(conn_server(c)))
-        w->failure = (struct http_problem){
-            507, "disk_full",
-            "the disk is too full for the statistics, which alone keep points with messages = no: "
-            "free some space, or use another broker"};
     if (is_packed)
         packed_write_make_values(p, scratch);
     else if (!why)
@@ -292,6 +287,11 @@ publish_sealed(struct conn *c, struct http_points *w, struct buf *headers)
 static bool
 publish_slice(struct conn *c, struct http_points *w, struct buf *headers)
 {
+    if (w->offer.lacks_room)
+        w->failure = (struct http_problem){
+            507, "disk_full",
+            "the disk is too full for the statistics, which alone keep points with messages = no: "
+            "free some space, or use another broker"};
     for (; w->published_count < w->offer.count && w->failure.status == 0; w->published_count++) {
         const struct offered_point *p = &w->offer.point[w->published_count];
         if (!publish_sealed(c, w, headers))

@@ -22,8 +22,9 @@ enum { OWNER_TEXT_BYTES = 128 };
 
 enum readings_room {
     ROOM_ENOUGH,
-    ROOM_SHORT, /* the file can grow for less than a day, so old readings go before their time */
-    ROOM_NONE,  /* rows fill the share of some owner, so even its new readings go */
+    ROOM_SHORT,   /* the file can grow for less than a day, so old readings go before their time */
+    ROOM_NONE,    /* rows fill the share of some owner, so even its new readings go */
+    ROOM_CROWDED, /* the disk is nearly full, so a database's packed points are refused */
 };
 
 struct statistics_status {

@@ -41,6 +41,11 @@ server_offer_points(struct conn *c, struct offer *offer, offer_done *done)
                            "long as their messages. The option readings keeps them, with the "
                            "engine embedded");
     }
+    /* During such a pause, retention may remove a packed write before its points are counted. */
+    if (statistician_is_on(s) &&
+        (!s->statistician->has_room || s->statistician->status.failure == ERR_FULL))
+        for (uint32_t i = 0; i < offer->count; i++)
+            offer->lacks_room |= offer->point[i].is_packed;
     if (!statistician_is_on(s) || statistician_is_paused(s) || s->life == LIFE_CLOSED)
         return ERR_OK;
     if (s->statistician->client_job_count >= CLIENT_JOBS_MAX / 2) {
@@ -52,12 +57,6 @@ server_offer_points(struct conn *c, struct offer *offer, offer_done *done)
     s->statistician->client_job_count++;
     statistician_submit_after_batches(s, &j->job);
     return ERR_MORE;
-}
-
-bool
-server_statistics_lack_room(const struct server *s)
-{
-    return !s->statistician->has_room || s->statistician->status.failure == ERR_FULL;
 }
 
 int64_t

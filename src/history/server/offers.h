@@ -14,7 +14,7 @@ typedef void offer_done(struct offer *offer, struct conn *c);
 /* Has the statistics mark the points that they cannot keep, and reserve series for the others.
  * The statistics count the stored messages first, which gives the writer back-pressure.
  *
- *   OK    No statistics are running, so no point is refused.
+ *   OK    No statistics are running, so only `lacks_room` may be set.
  *   MORE  Another thread has the offer, until `done` is called in a later turn.
  *   BUSY  Too many requests wait; try again after resume(). */
 MUST_USE enum err server_offer_points(struct conn *c, struct offer *offer, offer_done *done);
@@ -26,9 +26,6 @@ void server_note_refused_readings(struct server *s, uint64_t count, struct str r
 /* Returns a new reference to the rules that say which lines are packed, or NULL if all lines have
  * to become messages. */
 struct reading_rules *server_keep_packing_rules(struct server *s);
-/* Returns true while the statistics pause for lack of room.  Retention may then remove a packed
- * write before its points are counted. */
-bool server_statistics_lack_room(const struct server *s);
 
 /* Returns the time for lines without one.  It differs for each call, although the clock has only
  * milliseconds, because points of one time would replace each other. */

@@ -714,7 +714,7 @@ server_statistics_report(const struct server *s)
               : x->status.is_repairing                                           ? "repairing"
               : is_unsure || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
               : is_damaged                                                       ? "damaged"
-              : x->status.room == ROOM_NONE                                      ? "full"
+              : x->status.room >= ROOM_NONE                                      ? "full"
                                                                                  : "ok";
     r.status.refused += x->refused_count;
     if (!x->has_room || x->status.failure == ERR_FULL)

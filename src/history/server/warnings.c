@@ -144,13 +144,19 @@ name_lack_of_room(const struct server *s, struct buf *text)
     const struct statistics_status *status = &s->statistician->status;
     if (status->room == ROOM_ENOUGH || statistician_is_paused(s))
         return;
-    buf_sayf(text,
-             "%s" STATISTICS_FILE " has %s. It may take statistics-bytes, and at most half of "
-             "its file system. Give it more room, or leave topics out with statistics = no",
-             choose_joint(text),
-             status->room == ROOM_NONE
-                 ? "no room for single readings, so it keeps only sums, and no texts"
-                 : "too little room to keep single readings for as long as the options say");
+    if (status->room == ROOM_CROWDED)
+        buf_sayf(text,
+                 "%sthe disk is nearly full, so /write refuses the largest database with "
+                 "messages = no. Free some space",
+                 choose_joint(text));
+    else
+        buf_sayf(text,
+                 "%s" STATISTICS_FILE " has %s. It may take statistics-bytes, and at most half of "
+                 "its file system. Give it more room, or leave topics out with statistics = no",
+                 choose_joint(text),
+                 status->room == ROOM_NONE
+                     ? "no room for single readings, so it keeps only sums, and no texts"
+                     : "too little room to keep single readings for as long as the options say");
     if (status->readings_topics[0] != '\0')
         buf_sayf(text,
                  ". The topics '%s' exceed their share, and a [topic] section can give them "

@@ -14,6 +14,7 @@ enum verdict {
     TOO_MANY_FIELDS, /* from here on, a limit is the cause */
     TOO_MANY_SERIES,
     DISK_FILLED,
+    DISK_CROWDED,
 };
 
 /* Without the readings of a row, nobody can tell whether a point adds to it or replaces one.  A
@@ -97,8 +98,10 @@ admit_point(struct statistics *st, const struct offered_point *p)
     if (ms < trim_kept_from(st, t, p->topic))
         return TOO_OLD;
     const struct owner *owner = t ? t->owner : owners_find(st, p->topic);
-    if (owner && (owner->fills_disk || (p->is_packed && owner->fills_free_space)))
+    if (owner && owner->fills_disk)
         return DISK_FILLED;
+    if (owner && owner->fills_free_space && p->is_packed)
+        return DISK_CROWDED;
     if (t && is_bare(st, t, ms))
         return BARE_HOUR;
     enum types_verdict types   = field_types_judge(st, p, NULL);
@@ -119,6 +122,7 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
     wall_text((struct wall){time_index(p->time_ns, MS_NS)}, time);
     switch (verdict) {
     case ADMITTED:
+    case DISK_CROWDED:
         break;
     case TOO_MANY_TEXTS:
         buf_sayf(out,
@@ -158,9 +162,8 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
         break;
     case DISK_FILLED:
         buf_sayf(out,
-                 "the database is full: " STATISTICS_FILE
-                 " takes three quarters of its room on the "
-                 "disk, and '%.*s#' exceeds its share. Use a larger disk, delete series, or set "
+                 "the database is full: " STATISTICS_FILE " takes three quarters of its file "
+                 "system, and '%.*s#' exceeds its share. Use a larger disk, delete series, or set "
                  "a shorter time for statistics in a [topic] section",
                  STR_ARG(owners_prefix(p->topic)));
         break;
@@ -177,6 +180,9 @@ statistics_admit(struct statistics *st, struct offer *offer)
         enum verdict   verdict = admit_point(st, p);
         st->refused            = refused; /* the caller counts the whole point */
         if (st->error != ERR_OK) /* the statistics pause, and the log keeps the points for them */
+            break;
+        offer->lacks_room = verdict == DISK_CROWDED;
+        if (offer->lacks_room)
             break;
         p->is_refused = verdict >= OTHER_TYPE;
         offer->over_limit_count += verdict >= TOO_MANY_FIELDS ? p->field_count : 0;

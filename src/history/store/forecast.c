@@ -332,6 +332,9 @@ predict(struct statistics *st)
     OWNERS_EACH (o, st)
         if (o->usage.largest && (o->has_no_room || o->usage.bytes > o->usage.allowed_bytes))
             judge_owner(st, o, low);
+    TOPICS_EACH (t, st)
+        if (t->rule.omits_lines && t->owner->fills_free_space)
+            f->room = ROOM_CROWDED;
 }
 
 static bool

@@ -150,8 +150,9 @@ is_refused_as_full(struct site *f, const char *topic, bool is_packed)
                                   .is_packed   = is_packed};
     struct offer         offer = {.point = &point, .count = 1};
     statistics_admit(f->st, &offer);
-    bool is_full =
-        point.is_refused && str_starts(buf_str(&offer.refusal), STR("the database is full"));
+    bool is_full = is_packed ? offer.lacks_room && offer.over_limit_count == 0
+                             : point.is_refused &&
+                                   str_starts(buf_str(&offer.refusal), STR("the database is full"));
     buf_fini(&offer.refusal);
     return is_full;
 }

@@ -61,6 +61,28 @@ def test_paused_statistics_acknowledge_no_packed_point(cluster):
 
 
 @pytest.mark.long
+@runs_as_root
+def test_the_largest_database_is_refused_before_the_pause(cluster):
+    disk = SmallDisk(os.path.join(cluster.folder, "hearsay-data"), 256 * MiB)
+    cluster.closers.append(disk.close)
+    broker = start(cluster, "--disk-reserve", "32M", *configure(cluster, SETTING.replace("home/", "")))
+    noise = random.Random(1)
+    for i in range(60):
+        write(broker, "".join(f'm t="{noise.randbytes(30000).hex()}" {OLD + 10 * i + k}\n' for k in range(10)))
+    assert broker.http("GET", "/series").status == 200  # commits the statistics
+    wait_for(lambda: broker.sqlite(WRITES + " AND body NOT NULL") == [], 60, "the writes to leave the log")
+
+    def is_crowded():  # the log and the WALs shrink meanwhile
+        disk.eat(leave=68 * MiB)
+        return "refuses the largest database" in broker.cluster()["statistics"].get("warning", "")
+
+    wait_for(is_crowded, 60, "the warning")
+    write(broker, "m v=1", status=507)
+    assert broker.http("POST", "/write?db=small", "m v=1").status == 204
+    assert broker.cluster()["statistics"]["state"] == "full"
+
+
+@pytest.mark.long
 def test_uncounted_writes_obey_rights_and_deletions(cluster):
     broker = start_closed(cluster, "--readings", "10y", *configure(cluster))
     guest = add_user(broker, "guest", subscribe=["#", "$influx/home/+/m/k=open"], publish=["$influx/home/+/m/k=open"])
