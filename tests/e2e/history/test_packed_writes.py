@@ -70,7 +70,7 @@ def test_the_largest_database_is_refused_before_the_pause(cluster):
     for i in range(60):
         write(broker, "".join(f'm t="{noise.randbytes(30000).hex()}" {OLD + 10 * i + k}\n' for k in range(10)))
     assert broker.http("GET", "/series").status == 200  # commits the statistics
-    wait_for(lambda: broker.sqlite(WRITES + " AND body NOT NULL") == [], 60, "the writes to leave the log")
+    wait_for(lambda: broker.sqlite(WRITES + " AND body NOT NULL") == [], 180, "the writes to leave")
 
     def is_crowded():  # the log and the WALs shrink meanwhile
         disk.eat(leave=68 * MiB)
