@@ -6,7 +6,7 @@ import {askJson, inPath} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {Chart} from "./chart.js";
 import {MINUTE_MS} from "./ranges.js";
-import {duration, make, many, now} from "./words.js";
+import {age, duration, make, many, now} from "./words.js";
 
 /**
  * @typedef {import("./alarm_rule.js").Rule} Rule
@@ -63,7 +63,8 @@ export class Preview {
     const isOn = spans.some(span => span.until === end);
     const times = spans.length === 1 ? "once" : many(spans.length, "time");
     let words = `In the last 7 days, this alarm would have fired ${times}, ${total}.${isOn ? " It would be on now." : ""}`;
-    if (spans.length === 0) words = "In the last 7 days, this alarm would not have fired.";
+    const [first] = (this.#series ?? []).flatMap(one => one.points[0]?.time ?? []).sort();
+    if (spans.length === 0) words = `In the last ${age(first)}, this alarm would not have fired.`;
     if (!isComplete) words = "Enter a limit to see when this alarm would have fired.";
     if (this.#series?.length === 0) words = "There are no readings from the last 7 days to test this alarm against.";
     this.verdict.textContent = this.#series ? words : this.#problem || "Reading the last 7 days…";

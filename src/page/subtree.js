@@ -2,6 +2,7 @@
 // Before anything is removed, a dry run counts the messages and names the statistics, and the user confirms that.
 
 import {askJson, events, inPath} from "./broker.js";
+import {fits} from "./catalog.js";
 import {breakable, button, bytes, count, dateAndTime, find, hashOf, make, many, visible} from "./words.js";
 
 const WAIT_S = 600; // a count reads the whole log
@@ -26,7 +27,7 @@ const DELETE = {
 
 const dialog = find("removal"), confirmation = find("removal-go");
 const keepsStatistics = find("removal-keep");
-let question; // {action, url, run, counted}
+let question; // {action, url, run, counted, heir}
 
 function tell(words, mayConfirm = false) {
   find("removal-text").textContent = words;
@@ -49,8 +50,9 @@ function describeLoss(loss) {
 }
 
 function showQuestion() {
-  const {action, counted} = question, amount = action.amount(counted), losses = counted.statistics ?? [];
-  const words = amount ? `${amount} ${action.effect}` : action.nothing;
+  const {action, counted, heir} = question, amount = action.amount(counted), losses = counted.statistics ?? [];
+  const warning = heir ? `The charts of ${visible(heir)} begin with this history. ` : "";
+  const words = warning + (amount ? `${amount} ${action.effect}` : action.nothing);
   find("removal-choice").hidden = losses.length === 0;
   if (losses.length === 0 || keepsStatistics.checked) {
     tell(keepsStatistics.checked ? `${words} The statistics stay.` : words, Boolean(amount));
@@ -73,7 +75,12 @@ async function askToRemove(action, filter) {
   try {
     mine.url = `${action.route}/${inPath(filter)}?all=1`;
     mine.counted = await askJson(`${mine.url}&dry-run=1`, {method: "DELETE", wait: WAIT_S, signal: mine.run.signal});
-    if (question === mine) showQuestion();
+    // A rename moves no data, so the old name's statistics are still the past of the new name.
+    const {renames = []} = action === DELETE ? await askJson("renames").catch(() => ({})) : {};
+    mine.heir = renames.find(({from}) => fits(filter, from.split("#")[0]))?.to;
+    if (question !== mine) return;
+    keepsStatistics.checked = Boolean(mine.heir && mine.counted.statistics?.length);
+    showQuestion();
   } catch (problem) {
     if (question === mine) tell(problem.message);
   }

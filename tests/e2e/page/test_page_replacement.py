@@ -81,6 +81,24 @@ def test_a_sensor_stops_and_is_replaced(cluster, tmp_path):
     assert (name["topic"], json.loads(name["body"])["name"]) == ("$names/new one", HOSTILE)
 
 
+@pytest.mark.ci
+def test_deleting_a_replaced_sensor_keeps_the_inherited_history(cluster):
+    """Broken if an owner who tidies up after a replacement erases the past of the new sensor."""
+    [broker] = cluster.make(1, args=["--statistics", "1y"])
+    rows = "".join(f"{charts.iso(time.time() - 3600 * i)},4\n" for i in range(2, 12))
+    charts.import_text(broker, "time,shed/old\n" + rows)
+    publish_all(broker, [("shed/old", "4"), ("new", "5")])
+    assert broker.cli("rename", "shed/old", "new").returncode == 0
+    with Page(broker.url("/#topics")) as page:
+        page.click("#tree .level:text-is('shed/old')")
+        page.click("main .menu summary:visible")
+        page.click(".actions button:visible:has-text('Delete')")
+        page.wait("#removal-text", "The charts of new begin with this history")
+        page.click("#removal-go")
+        page.wait("#removal-text", "Deleted")
+    assert charts.points(broker, "new", "since=1d&step=1h", "max")[:10] == [4] * 10
+
+
 @pytest.mark.long
 def test_a_name_with_quotes_gets_an_alarm(cluster):
     """Broken if the dialog suggests a title that the broker refuses, or a card shows the alarm's generated name."""
@@ -90,6 +108,10 @@ def test_a_name_with_quotes_gets_an_alarm(cluster):
     broker.publish("$names/rack", json.dumps({"name": "The lab's 19\" rack #2"}), headers=RETAIN)
     with Page(broker.url("/#charts?topic=rack")) as page:
         add_frost_alarm(page, "usual pace yet")
+        page.fill("#alarm-limit", "-9")
+        page.wait("dialog .verdict", "would not have fired")
+        assert "days" not in page.text("dialog .verdict"), "the sensor has reported for only a moment"
+        page.fill("#alarm-limit", "1")
         page.click("#alarm-save")
         page.wait("#toast", "Saved the alarm")
         page.go("#devices")
