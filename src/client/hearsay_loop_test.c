@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <time.h>
 
 enum { LONGEST_MS = 30000, CALL_MS_MAX = 1000 };
@@ -17,16 +18,25 @@ now_ms(void)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
+/* A busy machine makes a call slow, too, but only a call that waits gives up the processor. */
+static long
+count_sleeps(void)
+{
+    struct rusage used;
+    return getrusage(RUSAGE_THREAD, &used) == 0 ? used.ru_nvcsw : 0;
+}
+
 /* Until there is one of `bits`.  false: not within that time. */
 static bool
 work_until(struct hearsay *h, int bits, int timeout_ms)
 {
     int64_t end = now_ms() + timeout_ms;
     for (;;) {
-        struct pollfd p     = {.fd = hearsay_fd(h), .events = POLLIN};
-        int64_t       since = now_ms();
-        int           has   = hearsay_work(h);
-        if (now_ms() - since > CALL_MS_MAX)
+        struct pollfd p      = {.fd = hearsay_fd(h), .events = POLLIN};
+        int64_t       since  = now_ms();
+        long          sleeps = count_sleeps();
+        int           has    = hearsay_work(h);
+        if (now_ms() - since > CALL_MS_MAX && count_sleeps() > sleeps)
             abort(); /* it waited */
         if (has & bits)
             return true;
