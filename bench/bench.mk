@@ -2,6 +2,7 @@
 #   make bench                 prints a table
 #   make bench BENCH='json'    only that question; bench/server/run lists them
 BENCH ?=
+include bench/tuned.mk
 #   make soak-load SOAK="--seconds 60"   two brokers under steady load: nothing may grow (half an hour)
 #   make soak T=30m PARTS="seeds chaos"  that, the simulator, the fuzzers, chaos and crashes (tools/soak)
 SOAK  ?=
