@@ -168,16 +168,15 @@ is_stuck(struct ready *r, const struct ready_view *v, struct mono now)
     uint64_t count = ready_missing(r, v->journal);
     if (count < r->count)
         r->progress = now;
-    r->count    = count;
-    r->looked   = now;
-    int wait_ms = v->linked != 0 && v->ill == v->linked ? READY_ALONE_MS : READY_STUCK_MS;
+    r->count  = count;
+    r->looked = now;
     if (!r->config.has_log || r->config.is_refill ||
-        !mono_reached(now, mono_after(r->progress, (uint64_t)wait_ms)))
+        !mono_reached(now, mono_after(r->progress, READY_STUCK_MS)))
         return false;
     tracef(TRACE_WARN,
            "ready without %llu messages that peers had announced: none of them arrived for %d s. "
            "Start or reconnect the broker that has them",
-           (unsigned long long)count, wait_ms / 1000);
+           (unsigned long long)count, READY_STUCK_MS / 1000);
     return true;
 }
 
