@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from support.cluster import ROOT, SLOW, clean_env, free_ports, install
+from support.cluster import ROOT, SLOW, clean_env, install
 
 pytestmark = pytest.mark.skipif(SLOW, reason="the library is the plain build")
 
@@ -109,7 +109,7 @@ def test_a_broker_stands_still(programs, three, speed_goal):
 def test_a_machine_that_says_nothing(programs, broker, speed_goal):
     # Broken if connecting waits: nobody answers at the first address of the list.
     with socket.socket() as silent:
-        silent.bind(("127.0.0.1", free_ports(1)[0]))
+        silent.bind(("127.0.0.1", 0))
         silent.listen(0)
         full = []
         try:
