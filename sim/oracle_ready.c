@@ -64,6 +64,18 @@ is_to_be_had(struct sim *s, uint32_t i, struct mark m)
     return false;
 }
 
+/* Returns true if case 3 of ready.h may apply: a broker that started with a log stops waiting for
+ * messages that do not arrive, and does so sooner if none of its links leads to a working disk. */
+static bool
+may_give_up(const struct broker *b)
+{
+    uint64_t wait_ms = READY_ALONE_MS;
+    for (uint32_t k = 0; k < LINKS_MAX; k++)
+        if (b->gossip.link[k].up && !(b->gossip.link[k].their_flags & HEADS_NO_STORE))
+            wait_ms = READY_STUCK_MS;
+    return b->ready.config.has_log && mono_since(b->now, b->ready.start) >= wait_ms;
+}
+
 void
 oracle_ready(struct sim *s, uint32_t i)
 {
@@ -79,9 +91,7 @@ oracle_ready(struct sim *s, uint32_t i)
     }
     bool is_news = b->ready.is_ready && !r->is_ready;
     r->is_ready  = b->ready.is_ready;
-    /* Who started with a log gives up when nothing comes. */
-    bool is_stuck = b->ready.config.has_log && mono_since(b->now, b->ready.start) >= READY_STUCK_MS;
-    for (uint32_t k = 0; is_news && !is_stuck && k < r->announced.count; k++) {
+    for (uint32_t k = 0; is_news && !may_give_up(b) && k < r->announced.count; k++) {
         struct mark            m  = r->announced.at[k];
         const struct sim_held *at = past_held(s, m.stream, i);
         const struct stream   *js = journal_find(&b->journal, m.stream);

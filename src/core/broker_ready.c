@@ -78,6 +78,16 @@ readiness_check_streams(struct broker *b)
     readiness_tell(b);
 }
 
+static uint32_t
+find_peers_without_disk(const struct broker *b, uint32_t linked)
+{
+    uint32_t found = 0;
+    for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++)
+        if (linked >> slot & 1 && broker_illness(b, (uint8_t)slot) == ILLNESS_NO_STORE)
+            found |= 1u << slot;
+    return found;
+}
+
 void
 readiness_tick(struct broker *b)
 {
@@ -92,6 +102,7 @@ readiness_tick(struct broker *b)
         .journal       = &b->journal,
         .members       = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
         .linked        = roster.linked,
+        .ill           = find_peers_without_disk(b, roster.linked),
         .all_tried     = roster.all_tried,
         .all_announced = have_all_announced(&b->gossip),
         .lacks         = gossip_lack(&b->gossip) > 0,

@@ -160,6 +160,14 @@ is_complete(struct ready *r, const struct ready_view *v, struct mono now)
            (r->missing.count == 0 || none_has_more);
 }
 
+/* Returns true if no healthy peer is in reach, which could do the cluster's work meanwhile. */
+static bool
+is_needed(const struct ready *r, const struct ready_view *v, struct mono now)
+{
+    return v->linked != 0 ? v->ill == v->linked
+                          : mono_reached(now, mono_after(r->alone, READY_ALONE_MS));
+}
+
 static bool
 is_stuck(struct ready *r, const struct ready_view *v, struct mono now)
 {
@@ -168,15 +176,16 @@ is_stuck(struct ready *r, const struct ready_view *v, struct mono now)
     uint64_t count = ready_missing(r, v->journal);
     if (count < r->count)
         r->progress = now;
-    r->count  = count;
-    r->looked = now;
+    r->count    = count;
+    r->looked   = now;
+    int wait_ms = is_needed(r, v, now) ? READY_ALONE_MS : READY_STUCK_MS;
     if (!r->config.has_log || r->config.is_refill ||
-        !mono_reached(now, mono_after(r->progress, READY_STUCK_MS)))
+        !mono_reached(now, mono_after(r->progress, (uint64_t)wait_ms)))
         return false;
     tracef(TRACE_WARN,
            "ready without %llu messages that peers had announced: none of them arrived for %d s. "
            "Start or reconnect the broker that has them",
-           (unsigned long long)count, READY_STUCK_MS / 1000);
+           (unsigned long long)count, wait_ms / 1000);
     return true;
 }
 

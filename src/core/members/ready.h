@@ -14,7 +14,9 @@
  *    member.  It holds after READY_REFUSED_MS without a link if every member refuses connections,
  *    which shows that no broker is running there.  Otherwise it holds after READY_ALONE_MS without
  *    a link.
- * 3. It started with a log, and none of the missing messages has arrived for READY_STUCK_MS.
+ * 3. It started with a log, and none of the missing messages has arrived for READY_STUCK_MS.  The
+ *    wait is only READY_ALONE_MS if no linked peer can store, or if no peer has been linked for
+ * that long, because no other broker is known to do the cluster's work meanwhile.
  * 4. The missing messages are lost, for example with the disk of the peer that announced them.  The
  *    broker concludes this when, for READY_GONE_MS, every member has been linked and none has had a
  *    message that this broker lacks, according to its latest HEADS.  The wait allows for messages
@@ -64,11 +66,12 @@ struct ready_config {
     uint32_t seeds;        /* number of seeds that ready_on_seed() has yet to report */
 };
 
-/* The state of the broker, as ready_turn() needs it.  `members` and `linked` are bit masks of
- * roster slots, without this broker's own. */
+/* The state of the broker, as ready_turn() needs it.  The bit masks are of roster slots, without
+ * this broker's own. */
 struct ready_view {
     const struct journal *journal;
     uint32_t              members, linked;
+    uint32_t              ill;           /* the linked peers that cannot store */
     bool                  all_tried;     /* every member was dialled once, or is linked */
     bool                  all_announced; /* every linked peer has announced all that it has */
     bool                  lacks;         /* a linked peer has more than this broker holds */

@@ -225,6 +225,36 @@ a_log_makes_ready_when_nothing_comes(void **state)
     close_desk(&d);
 }
 
+/* Broken if the only healthy broker leaves jobs and alarms undone for a minute after its restart,
+ * or if it stops waiting although a healthy peer does that work, or its link is merely renewed. */
+static void
+the_only_healthy_broker_waits_less(void **state)
+{
+    (void)state;
+    const struct {
+        uint32_t linked, ill; /* from 15 s after the announcement */
+        uint64_t wait_ms;
+    } cases[] = {
+        {ONE, ONE, READY_LOOK_MS},
+        {ONE | TWO, ONE | TWO, READY_LOOK_MS},
+        {0, 0, READY_ALONE_MS},
+        {ONE | TWO, ONE, READY_STUCK_MS - 15000},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct desk d;
+        open_desk(&d, (struct ready_config){.has_log = true});
+        d.view.members = d.view.linked = ONE | TWO;
+        d.view.lacks                   = true;
+        announce(&d, 7, 300);
+        assert_false(is_ready_in(&d, 15000));
+        d.view.linked = cases[i].linked;
+        d.view.ill    = cases[i].ill;
+        assert_false(is_ready_in(&d, cases[i].wait_ms - 1));
+        assert_true(is_ready_in(&d, 1));
+        close_desk(&d);
+    }
+}
+
 /* Broken when an empty broker that was alone stays ready though a peer shows all the history; or
  * when it changes its mind more than once. */
 static void
@@ -402,6 +432,7 @@ main(void)
         cmocka_unit_test(all_that_was_announced_comes_first),
         cmocka_unit_test(what_cannot_come_does_not_count),
         cmocka_unit_test(a_log_makes_ready_when_nothing_comes),
+        cmocka_unit_test(the_only_healthy_broker_waits_less),
         cmocka_unit_test(an_empty_one_falls_back_once),
         cmocka_unit_test(a_refill_is_never_ready_alone),
         cmocka_unit_test(only_a_ready_peer_is_enough_by_itself),

@@ -3,6 +3,7 @@
  * In each scenario, the clients of duties.h try all six duties.  The last broker is the
  * coordinator. */
 #include "sim/whole/clients/duties.h"
+#include "sim/whole/plan.h"
 #include "sim/whole/scenarios/kit.h"
 
 enum illness { DEAD, STALLED, BEHIND, FULL, READ_ONLY, HANGING };
@@ -130,6 +131,16 @@ SCENARIO(work_goes_on_if_one_broker_hangs_and_the_coordinator_is_far_behind)
     make_ill(B, HANGING);
     make_ill(C, BEHIND);
     expect_work_to_go_on_at(A);
+}
+
+/* In this run, A restarts while B's disk hangs, and B announces messages that it cannot supply.  A
+ * has to take over without them.  It then repeats a will, which B stores two minutes later. */
+SCENARIO(a_broker_restarts_beside_a_hanging_disk)
+{
+    struct plan plan = plan_draw(3400204849);
+    world_open(&plan.world);
+    faults_prepare(&plan);
+    workload_run(&plan);
 }
 
 /* A worker at a broker that is behind keeps its jobs, because that broker can record results. */

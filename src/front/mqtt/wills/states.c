@@ -408,13 +408,25 @@ mqtt_state_on_will_resolved(struct mqtt_server *mqtt, uint64_t client, uint64_t 
         forget_word(mqtt, w);
 }
 
+/* An ill broker still has messages to store, so an outdated state may yet reach its log. */
+static bool
+is_any_broker_ill(struct server *s)
+{
+    struct cluster_view view;
+    server_cluster(s, &view);
+    for (uint32_t i = 0; i < view.member_count; i++)
+        if (view.member[i].illness != ILLNESS_NONE)
+            return true;
+    return false;
+}
+
 void
 mqtt_states_tick(struct mqtt_server *mqtt)
 {
     struct mqtt_states *all = mqtt->states;
     struct mono         now = server_now(mqtt->server);
     if (server_is_lost(mqtt->server, STR(""), 0) || !server_readiness(mqtt->server).has_caught_up ||
-        mqtt_has_stalled(mqtt))
+        mqtt_has_stalled(mqtt) || is_any_broker_ill(mqtt->server))
         all->incomplete_at = now;
     while (all->bytes > BYTES_MAX)
         forget_device(mqtt, LIST_OF((list_is_empty(&all->kept) ? &all->recent : &all->kept)->next,

@@ -24,9 +24,10 @@
  * need not search the log.  The row names the topic only while a repair is due.  A last word has a
  * row of its own, and is also the place where a will waits that the disk has refused.
  *
- * The broker forgets both when all brokers have been reachable for a minute.  Only the best state
- * that is the latest retained one of its topic stays, because a backup may bring an old will at any
- * time.  Beyond 32 MiB, the broker forgets the devices of which it has heard nothing for longest.
+ * The broker forgets both when all brokers have been reachable and well for a minute.  Only the
+ * best state that is the latest retained one of its topic stays, because a backup may bring an old
+ * will at any time.  Beyond 32 MiB, the broker forgets the devices of which it has heard nothing
+ * for longest.
  */
 #ifndef FRONT_MQTT_WILLS_STATES_H
 #define FRONT_MQTT_WILLS_STATES_H
@@ -51,8 +52,8 @@ struct mqtt_states {
     struct proxy_state *proxy;        /* see proxy.h */
     size_t              bytes;        /* the size of all devices and words */
     uint32_t            reads;        /* running reads of the log */
-    struct mono         incomplete_at; /* the last time at which some broker was unreachable */
-    struct loop_timer   timer;
+    struct mono       incomplete_at; /* the last time at which some broker was unreachable or ill */
+    struct loop_timer timer;
 };
 
 /* Initialises mqtt->states, which must be zeroed. */
