@@ -1,5 +1,5 @@
 # tuned.mk - `make tuned` builds a program that gcc optimizes with a profile and with link-time
-# optimization (LTO).  It needs `tools/setup --tests`.
+# optimization (LTO).  `make deb` packages it.  It needs `tools/setup --packages` or `--tests`.
 #
 # The build has two stages in one folder, because gcc looks for each object's profile beside it:
 #

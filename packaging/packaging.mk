@@ -6,8 +6,13 @@ DEB_DATE = $(shell git log -1 --format=%cD 2>/dev/null || date -R -r CHANGELOG.m
 # The package with the library that the engine jetstream loads, such as libnats3.4.
 LIBNATS  = libnats$(basename $(shell $(PKG_CONFIG) --modversion libnats))
 
-deb: $(BUILD)/hearsay library
+# The package has the program of `make tuned`.  That build needs gcc, and runs what it has compiled.
+TUNE    ?= $(if $(TARGET)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),0,1)
+PACKAGED = $(if $(filter 0,$(TUNE)),$(BUILD),$(TUNED))/hearsay
+
+deb: library
 	@[ $(NATS) = 1 ] || { echo 'the package has both engines, and so needs libnats-dev: run tools/setup --packages' >&2; exit 1; }
+	$(MAKE) $(if $(filter 0,$(TUNE)),$(PACKAGED),tuned)
 	rm -rf $(DEB) && mkdir -p $(DEB)/hearsay
 	cp -r packaging/debian $(DEB)/hearsay/
 	cp packaging/hearsay.service $(DEB)/hearsay/debian/
@@ -15,7 +20,7 @@ deb: $(BUILD)/hearsay library
 	sed -i 's/@ABI@/$(ABI)/; s/@LIBNATS@/$(LIBNATS)/' $(DEB)/hearsay/debian/control
 	printf 'hearsay (%s) unstable; urgency=medium\n\n  * See changelog.gz.\n\n -- %s  %s\n' '$(VERSION)' \
 	    "$$(sed -n 's/^Maintainer: //p' packaging/debian/control)" '$(DEB_DATE)' >$(DEB)/hearsay/debian/changelog
-	cd $(DEB)/hearsay && SOURCE=$(CURDIR) LIBRARY=$(LIBRARY) DEB_BUILD_OPTIONS=noautodbgsym \
+	cd $(DEB)/hearsay && SOURCE=$(CURDIR) LIBRARY=$(LIBRARY) PACKAGED=$(PACKAGED) DEB_BUILD_OPTIONS=noautodbgsym \
 	    dpkg-buildpackage --build=binary --unsigned-changes >$(DEB)/log 2>&1 || { tail -n 30 $(DEB)/log; exit 1; }
 	rm -r $(DEB)/hearsay
 	lintian --fail-on error $(DEB)/*.changes
@@ -33,5 +38,5 @@ release:
 
 .PHONY: deb dist release
 #: make release             static files, Debian packages, clients, source and checksums of this commit, in build/release
-#: make deb                 packages for Debian, in build/deb
+#: make deb                 packages for Debian, in build/deb; TUNE=0 packages the plain build, which is ready sooner
 #: make dist                the committed source, in build/hearsay-VERSION.tar.gz

@@ -14,6 +14,8 @@ zshdir       ?= $(datadir)/zsh/site-functions
 fishdir      ?= $(datadir)/fish/vendor_completions.d
 INSTALL      ?= install
 OBJCOPY      ?= objcopy
+# The Debian package installs the program of `make tuned` instead.
+INSTALLED     = $(BUILD)/hearsay
 
 VERSION := $(shell sed -n 's/^\#define HEARSAY_VERSION "\(.*\)"/\1/p' include/hearsay.h)
 # The soname changes only when a program that was linked earlier would break, not with each version.
@@ -54,13 +56,13 @@ $(BUILD)/lib/hearsay.pc: # each time: `prefix` may be another one now
 # The manual: each page is what the program says of its own tables.
 COMMANDS = $(shell sed -n 's/^[A-Z_]*COMMAND.\([a-z]*\),.*/\1/p' src/cli/commands.def)
 PAGES    = $(addprefix $(BUILD)/man/,hearsay.1 $(COMMANDS:%=hearsay-%.1) hearsay.conf.5 libhearsay.3)
-$(BUILD)/man/hearsay.1: $(BUILD)/hearsay
+$(BUILD)/man/hearsay.1: $(INSTALLED)
 	@mkdir -p $(@D)
 	$(EMULATOR) $< --help=man >$@
-$(BUILD)/man/hearsay-%.1: $(BUILD)/hearsay
+$(BUILD)/man/hearsay-%.1: $(INSTALLED)
 	@mkdir -p $(@D)
 	$(EMULATOR) $< $* --help=man >$@
-$(BUILD)/man/hearsay.conf.5: $(BUILD)/hearsay
+$(BUILD)/man/hearsay.conf.5: $(INSTALLED)
 	@mkdir -p $(@D)
 	$(EMULATOR) $< broker --help=conf >$@
 $(BUILD)/man/libhearsay.3: tools/libhearsay.awk include/hearsay.h
@@ -69,9 +71,9 @@ $(BUILD)/man/libhearsay.3: tools/libhearsay.awk include/hearsay.h
 manual: $(PAGES)
 
 library: $(SO) $(BUILD)/lib/libhearsay.a $(BUILD)/lib/hearsay.pc
-install: $(BUILD)/hearsay library manual
+install: $(INSTALLED) library manual
 	$(INSTALL) -d $(addprefix $(DESTDIR),$(bindir) $(libdir) $(includedir) $(pkgconfigdir))
-	$(INSTALL) -m 755 $(BUILD)/hearsay $(DESTDIR)$(bindir)/hearsay
+	$(INSTALL) -m 755 $(INSTALLED) $(DESTDIR)$(bindir)/hearsay
 	$(INSTALL) -m 644 include/hearsay.h $(DESTDIR)$(includedir)/hearsay.h
 	$(INSTALL) -m 644 $(BUILD)/lib/libhearsay.a $(DESTDIR)$(libdir)/libhearsay.a
 	$(INSTALL) -m 644 $(SO) $(DESTDIR)$(libdir)/libhearsay.so.$(VERSION)
