@@ -9,6 +9,7 @@ enum {
      * those of all other readers. */
     FIRST_READER_LOCK  = 3,
     OTHER_READER_LOCKS = 4,
+    WAL_HEADER_BYTES   = 32,
     INDEX_REGION_BYTES = 32768,
     INDEX_SALT_WORD    = 8, /* in the header of the WAL's index; each restart changes the salt */
 };
@@ -17,7 +18,7 @@ struct file {
     sqlite3_file       base;
     sqlite3_file      *real;
     struct vfs_helpers helpers;
-    bool               is_database;
+    bool               is_database, is_wal;
     /* Set while the connection holds VFS_CHECKPOINT_LOCK: for a checkpoint, or to keep others from
      * making one while it restarts the WAL. */
     bool     is_checkpointing, is_restarting;
@@ -89,10 +90,25 @@ read_file(sqlite3_file *file, void *bytes, int count, sqlite3_int64 offset)
     return rc == SQLITE_OK ? watched_read(FILE_OF(file)->real, bytes, count, offset) : rc;
 }
 
+/* SQLite does not sync the truncation of a WAL.  If a power cut brought back only its first frames,
+ * they would replace some pages of the database with older ones.  Without a valid header, no frame
+ * counts.  A failure must not prevent the truncation, which may be what frees a full disk. */
+static void
+invalidate_wal(sqlite3_file *file)
+{
+    static const uint8_t zeros[WAL_HEADER_BYTES];
+    sqlite3_int64        size;
+    if (REAL(file, xFileSize, &size) == SQLITE_OK && size > 0 &&
+        REAL(file, xWrite, zeros, sizeof zeros, 0) == SQLITE_OK)
+        (void)sync_file(file, SQLITE_SYNC_NORMAL);
+}
+
 static int
 truncate_file(sqlite3_file *file, sqlite3_int64 size)
 {
     int rc = flush_gathered(file);
+    if (rc == SQLITE_OK && size == 0 && FILE_OF(file)->is_wal)
+        invalidate_wal(file);
     return rc == SQLITE_OK ? REAL(file, xTruncate, size) : rc;
 }
 
@@ -265,7 +281,8 @@ open_file(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int
     };
     (void)vfs;
     *FILE_OF(file) = (struct file){.real        = mem_new((size_t)sqlite3_vfs_find(NULL)->szOsFile),
-                                   .is_database = flags & SQLITE_OPEN_MAIN_DB};
+                                   .is_database = flags & SQLITE_OPEN_MAIN_DB,
+                                   .is_wal      = flags & SQLITE_OPEN_WAL};
     int rc         = BELOW(xOpen, path, FILE_OF(file)->real, flags, granted);
     if (rc == SQLITE_OK)
         file->pMethods = &methods;

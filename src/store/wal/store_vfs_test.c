@@ -1,4 +1,5 @@
-/* The store respects the locks of other programs that use broker.db. */
+/* The store respects the locks of other programs that use broker.db, and its VFS survives a power
+ * cut during a truncation. */
 #include "store/wal/store_vfs.h"
 
 #include "store/store_private.h"
@@ -77,12 +78,54 @@ no_commit_restarts_the_wal_during_a_checkpoint(void **state)
     disk_close(&d);
 }
 
+/* Stands in for ftruncate(), as a power cut may leave it: only the file's last byte is gone. */
+static int
+truncate_partly(int fd, off_t size)
+{
+    struct stat file;
+    return fstat(fd, &file) != 0 ? -1 : ftruncate(fd, size == 0 ? file.st_size - 1 : size);
+}
+
+/* Broken if the start of a truncated WAL can come back, and undo a part of the later commits. */
+static void
+a_torn_truncation_brings_no_old_pages_back(void **state)
+{
+    struct disk   d;
+    sqlite3_vfs  *below = sqlite3_vfs_find(NULL);
+    sqlite3      *db;
+    sqlite3_stmt *q;
+    char          path[128];
+    (void)state;
+    disk_open(&d, false);
+    disk_path(&d, ".second", path);
+    fclose(fopen(path, "w"));
+    assert_int_equal(vfs_open(path, &db), SQLITE_OK);
+    assert_int_equal(sql_exec(db, "PRAGMA journal_mode = WAL; CREATE TABLE t (n);"
+                                  "INSERT INTO t VALUES (1); UPDATE t SET n = 2"),
+                     ERR_OK);
+    below->xSetSystemCall(below, "ftruncate", (sqlite3_syscall_ptr)truncate_partly);
+    int rc = sqlite3_wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    below->xSetSystemCall(below, "ftruncate", NULL);
+    assert_int_equal(rc, SQLITE_OK);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    sqlite3_close(db);
+
+    assert_int_equal(vfs_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_prepare_v2(db, "SELECT n FROM t", -1, &q, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_step(q), SQLITE_ROW);
+    assert_int_equal(sqlite3_column_int(q, 0), 2);
+    sqlite3_finalize(q);
+    sqlite3_close(db);
+    disk_close(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_wal_grows_only_under_the_write_lock),
         cmocka_unit_test(no_commit_restarts_the_wal_during_a_checkpoint),
+        cmocka_unit_test(a_torn_truncation_brings_no_old_pages_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
