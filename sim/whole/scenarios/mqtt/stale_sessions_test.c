@@ -433,4 +433,29 @@ SCENARIO(a_fork_does_not_vouch_for_a_later_connection)
     expect_text(stored(B, "t"), "once");
 }
 
+/* C has B's sessions from a backup, and its full disk takes no record of them.  Its replica of a
+ * session would bring that session back after its end. */
+SCENARIO(a_replica_from_a_copied_disk_revives_no_session)
+{
+    start_cluster(3);
+    struct actor *lamp = connects(B, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    expect_http(201, B, "POST /topics/t", "on");
+    receives(lamp, "PUBLISH payload=on");
+    disconnects(lamp);
+    world_run_for(2000);
+    stop_broker(C);
+    disk_back_up(B);
+    disk_restore(C, B);
+    disk_set_full(C, true);
+    start_broker(C);
+    world_run_for(100);
+    lamp = connects(A, "client=lamp expiry=0");
+    receives(lamp, "PUBLISH payload=on dup=1");
+    disconnects(lamp);
+    world_run_for(2000);
+    lamp = dials(A, "client=lamp expiry=3600");
+    receives(lamp, "CONNACK present=0");
+}
+
 SCENARIOS_MAIN

@@ -43,7 +43,8 @@ mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s, struct hando
     for (uint32_t i = 0; s->subscriptions.retained_count > 0 && i < s->subscriptions.count; i++)
         if (s->subscriptions.at[i]->retained_upto > 0)
             IMAGE_ADD(image.retained_filters, s->subscriptions.at[i]->filter);
-    if (s->has_record || s->has_outdated_record || mqtt_is_lent(s))
+    /* The record of a lent or restored session may be that of another broker. */
+    if (s->has_record || s->has_outdated_record || mqtt_is_lent(s) || mqtt_is_restored(s))
         image.flags |= SESSION_HAS_RECORD;
     if (mqtt_is_restored(s))
         image.flags |= SESSION_DEDUP_INHERITED;
