@@ -95,4 +95,16 @@ SCENARIO(a_subscriber_does_not_wait_long_for_a_repair)
     expect_within(1500, is_text(payloads(board), "next"));
 }
 
+/* A client that routes messages by their Subscription Identifier would drop the second copy. */
+SCENARIO(a_resent_retained_message_keeps_its_subscription_identifier)
+{
+    start_cluster(1);
+    publishes(connects(A, "client=switch"), "topic=t payload=on qos=1 retain=1");
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1 subscription_id=9");
+    receives(lamp, "PUBLISH payload=on retain=1 subscription_id=9");
+    reconnects(lamp, A, "present=1");
+    receives(lamp, "PUBLISH payload=on retain=1 dup=1 subscription_id=9");
+}
+
 SCENARIOS_MAIN

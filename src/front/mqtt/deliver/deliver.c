@@ -146,6 +146,9 @@ resend_flight(struct conn *c, struct mqtt_conn *m, struct sending s, struct flig
     if (flight->share != 0)
         subscription_match_one(mqtt_share_subscription(m->session, flight->share),
                                &mqtt_server_of(c)->match);
+    else if (flight->is_retained) /* the message may be older than its subscription */
+        subscriptions_match(&m->session->subscriptions, s.entry->topic, 0, false,
+                            &mqtt_server_of(c)->match);
     if (mqtt_write_publish(c, m, &s))
         mqtt_take_quota(m, flight);
     else if (flight_give_up(&m->session->flights, flight))
