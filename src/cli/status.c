@@ -131,7 +131,9 @@ put_io_uring(const struct view *all)
     bool                     is_used;
     if (value && json_bool(value, &is_used))
         printf("io_uring     %s\n",
-               is_used ? "used under load" : "not used: Linux is older than 6.6, or forbids it");
+               is_used
+                   ? "used under load, until the I/O threads take over"
+                   : "not used: Linux is older than 6.6 or forbids it, or threads-always is set");
 }
 
 static void

@@ -43,6 +43,13 @@ locate(const struct send_ring *r, uint32_t offset)
     return (uint8_t *)r->queues + offset;
 }
 
+static long
+enter_kernel(const struct send_ring *r, uint32_t submitted_count, uint32_t awaited_count)
+{
+    return syscall(SYS_io_uring_enter, r->fd, submitted_count, awaited_count,
+                   IORING_ENTER_GETEVENTS, NULL, (size_t)0);
+}
+
 struct send_ring *
 send_ring_open(void)
 {
@@ -63,7 +70,8 @@ send_ring_open(void)
         mmap(NULL, r->queues_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, IORING_OFF_SQ_RING);
     r->requests =
         mmap(NULL, r->requests_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, IORING_OFF_SQES);
-    if (r->queues != MAP_FAILED && r->requests != MAP_FAILED)
+    /* A filter of system calls may allow a ring, but not its use. */
+    if (r->queues != MAP_FAILED && r->requests != MAP_FAILED && enter_kernel(r, 0, 0) >= 0)
         return r;
     send_ring_close(r);
     return NULL;
@@ -80,13 +88,6 @@ send_ring_close(struct send_ring *r)
         munmap(r->requests, r->requests_bytes);
     close(r->fd);
     mem_free(r);
-}
-
-static long
-enter_kernel(const struct send_ring *r, uint32_t submitted_count, uint32_t awaited_count)
-{
-    return syscall(SYS_io_uring_enter, r->fd, submitted_count, awaited_count,
-                   IORING_ENTER_GETEVENTS, NULL, (size_t)0);
 }
 
 /* Returns how many requests the kernel has taken.  If it lacks memory, the others are withdrawn. */

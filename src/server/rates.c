@@ -2,6 +2,7 @@
 
 #include "front/render.h"
 #include "io/sock_batch.h"
+#include "io/threads.h"
 #include "server/server_private.h"
 
 enum { INTERVAL_MS_MIN = 1500 }; /* every second tick, even if ticks are not exactly on time */
@@ -69,5 +70,5 @@ server_render_rates(const struct server *s, struct buf *out)
 bool
 server_uses_io_uring(struct server *s)
 {
-    return sock_batch_obtain_ring(s->loop);
+    return !threads_are_eager(s->loop) && sock_batch_obtain_ring(s->loop);
 }

@@ -54,6 +54,11 @@ def test_an_old_kernel_is_not_trusted(cluster):
     check_status(start_with(cluster, OLD_KERNEL), False)
 
 
+def test_connection_threads_send_without_it(cluster):
+    # Broken if the status claims io_uring for a broker whose sends all bypass the loop.
+    check_status(cluster.make(1, args=["--threads", "2", "--threads-always"])[0], False)
+
+
 @pytest.mark.ci
 def test_the_unit_allows_the_calls():
     # Broken if the unit's filter of system calls takes io_uring away from the service.
