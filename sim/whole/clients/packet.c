@@ -315,8 +315,6 @@ packet_describe(const struct packet *p)
         if (property.id == MQTT_USER_PROPERTY) {
             buf_sayf(&out, " user.%.*s", STR_ARG(property.name));
             describe_value(&out, property.text);
-        } else if (property.id == MQTT_SUBSCRIPTION_ID) {
-            buf_sayf(&out, " subscription_id=%u", property.number);
         } else if (property.id == MQTT_REASON_STRING) {
             buf_sayf(&out, " text");
             describe_value(&out, property.text);
