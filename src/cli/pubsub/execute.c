@@ -88,7 +88,8 @@ open_body(const struct hearsay_message *m)
 
 /* Starts the program with `body` as its standard input.  Returns 0, or an errno value. */
 static int
-spawn_program(char *const words[], int body, int errors, char **environment, pid_t *pid)
+spawn_program(char *const words[], int body, struct execute_streams streams, char **environment,
+              pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t          as;
@@ -98,8 +99,10 @@ spawn_program(char *const words[], int body, int errors, char **environment, pid
     sigemptyset(&none);
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, body, STDIN_FILENO);
-    if (errors != STDERR_FILENO)
-        posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO);
+    if (streams.output != STDOUT_FILENO)
+        posix_spawn_file_actions_adddup2(&files, streams.output, STDOUT_FILENO);
+    if (streams.errors != STDERR_FILENO)
+        posix_spawn_file_actions_adddup2(&files, streams.errors, STDERR_FILENO);
     posix_spawnattr_init(&as);
     posix_spawnattr_setsigmask(&as, &none);
     posix_spawnattr_setflags(&as, POSIX_SPAWN_SETSIGMASK);
@@ -110,7 +113,7 @@ spawn_program(char *const words[], int body, int errors, char **environment, pid
 }
 
 pid_t
-execute_start(char *const words[], const struct hearsay_message *m, int errors,
+execute_start(char *const words[], const struct hearsay_message *m, struct execute_streams streams,
               char why[EXECUTE_WHY_BYTES])
 {
     pid_t pid;
@@ -120,7 +123,7 @@ execute_start(char *const words[], const struct hearsay_message *m, int errors,
         return 0;
     }
     char **environment = make_environment(m);
-    int    problem     = spawn_program(words, body, errors, environment, &pid);
+    int    problem     = spawn_program(words, body, streams, environment, &pid);
     free_environment(environment);
     close(body);
     if (problem == 0)
@@ -145,7 +148,8 @@ execute_shell(const char *command, const struct hearsay_message *m, char why[EXE
     char *const words[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char[]){"--"},
                            (char *)(uintptr_t)command, NULL};
     int         status  = 0;
-    pid_t       pid     = execute_start(words, m, STDERR_FILENO, why);
+    pid_t       pid =
+        execute_start(words, m, (struct execute_streams){STDOUT_FILENO, STDERR_FILENO}, why);
     if (pid == 0)
         return false;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)

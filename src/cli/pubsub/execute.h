@@ -20,6 +20,11 @@
 
 enum { EXECUTE_WHY_BYTES = 200 };
 
+/* The descriptors that become a program's standard output and standard error. */
+struct execute_streams {
+    int output, errors;
+};
+
 /* Runs `command` with /bin/sh for the message `m`, and waits until it ends, without a timeout.
  * A signal that the caller handles does not end the wait.  Returns true if the command exits with
  * 0.  `why` is always overwritten: with a text such as "exit code 0", "exit code 3" or "signal 9
@@ -33,10 +38,9 @@ bool execute_shell(const char *command, const struct hearsay_message *m,
  * The program gets a copy of the message, so `m` may be freed after the call.  Returns the
  * process id, which the caller must pass to waitpid().  If the program cannot be started, for
  * example because it is not found or not executable, the function returns 0, not -1, and writes the
- * reason to `why`.  There is no process to wait for then.  The descriptor `errors` becomes the
- * program's standard error. */
-pid_t execute_start(char *const words[], const struct hearsay_message *m, int errors,
-                    char why[EXECUTE_WHY_BYTES]);
+ * reason to `why`.  There is no process to wait for then. */
+pid_t execute_start(char *const words[], const struct hearsay_message *m,
+                    struct execute_streams streams, char why[EXECUTE_WHY_BYTES]);
 /* Writes a text such as "exit code 3" or "signal 9 (Killed)" to `why`.  `status` is the result
  * from waitpid() for a process that has ended. */
 void execute_describe_status(int status, char why[EXECUTE_WHY_BYTES]);

@@ -78,7 +78,7 @@ struct worker {
     struct hearsay       *h;
     char                  group[GROUP_BYTES];
     char                 *words[OPERANDS_MAX];
-    int                   errors; /* the standard error of the commands */
+    struct error_tail     tail;
 };
 
 /* Prints a line to standard error.  Names and topics in it are untrusted, so characters that would
@@ -224,7 +224,7 @@ report_failure(const struct worker *w, const char *lease, int status, const char
  * worker may hold the message, so each call names the lease.  A broker of an older release gives no
  * token, and understands only the number of the attempt. */
 static void
-process_message(const struct worker *w, const struct hearsay_message *m, const struct page *page)
+process_message(struct worker *w, const struct hearsay_message *m, const struct page *page)
 {
     char       why[EXECUTE_WHY_BYTES], form[120], done[80], id[40], attempt[24];
     struct str answer;
@@ -237,14 +237,17 @@ process_message(const struct worker *w, const struct hearsay_message *m, const s
              STR_ARG(str_cut(page->lease_token, 0, 16)));
     snprintf(form, sizeof form, "%s&attempt=%s", done, attempt);
     setenv("MESSAGE_ATTEMPT", attempt, 1);
-    pid_t pid = execute_start(w->words, m, w->errors, why);
+    pid_t pid = execute_start(w->words, m, w->tail.streams, why);
     if (pid == 0) { /* a misspelt command must not use up the message's attempts */
         (void)post_to_group(w, "/later", form, &answer);
         print_line("%s: %s", w->words[0], why);
         _exit(EXIT_ERROR);
     }
     wait_and_extend(w, pid, form, &status);
-    error_tail_take(&errors);
+    if (!error_tail_take(&w->tail, &errors)) { /* the next run sees the errors of its writes */
+        (void)report_result(w, "/later", form);
+        return;
+    }
     execute_describe_status(status, why);
     bool is_late = WIFEXITED(status) && WEXITSTATUS(status) == EX_TEMP_FAIL;
     if (status != 0 && !is_late && !options_flag(w->options, "quiet"))
@@ -259,7 +262,7 @@ process_message(const struct worker *w, const struct hearsay_message *m, const s
 
 /* Handles the message in the answer to a take.  Returns false if the answer is malformed. */
 static bool
-handle_take_answer(const struct worker *w, struct str answer)
+handle_take_answer(struct worker *w, struct str answer)
 {
     struct page            page;
     struct buf             text;
@@ -299,7 +302,6 @@ static int
 run_take_loop(struct worker *w)
 {
     struct str answer;
-    w->errors = error_tail_open();
     for (;;) {
         enum hearsay_status s = post_to_group(w, "/take", TAKE_FORM, &answer);
         hold_signals(true);
@@ -320,7 +322,10 @@ run_take_loop(struct worker *w)
 static int
 run_worker(const struct options *o)
 {
-    struct worker w = {.options = o, .h = cli_open(o, NAME)};
+    struct worker w = {.options = o};
+    if (!options_flag(o, "retry-dead"))
+        w.tail = error_tail_open();
+    w.h = cli_open(o, NAME);
     if (!w.h)
         return EXIT_USAGE;
     for (unsigned i = 0; i < o->operand_count; i++)
