@@ -34,4 +34,9 @@ bool local_is_unreachable(const struct hearsay *h);
  * the socket, or if the listener's queue is full. */
 bool local_is_listening(const char *socket_path);
 
+enum { LOCAL_ADDRESS_BYTES = 56 };
+/* Opens the connection for the next request of any handle, and writes the address of this end as a
+ * broker shows it, such as "10.0.0.7:40312".  Returns false if no broker can be reached. */
+bool local_connect(struct hearsay *h, char address[LOCAL_ADDRESS_BYTES]);
+
 #endif

@@ -53,6 +53,7 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
     [GROUP_REASON]      = "reason",
     [GROUP_FINAL]       = "final",
     [GROUP_GRACE]       = "grace",
+    [GROUP_OWN_ADDRESS] = "own_address",
 };
 
 /* ---- parameters ---- */

@@ -39,6 +39,7 @@ enum group_parameter {
     GROUP_REASON,
     GROUP_FINAL,
     GROUP_GRACE,
+    GROUP_OWN_ADDRESS,
     GROUP_PARAMETERS
 };
 

@@ -95,8 +95,9 @@ typedef bool group_given(struct conn *c, uint64_t group, const struct entry *e, 
 void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                        group_given *given);
 
-/* Lets the leases of a bound connection outlast it by `ms`.  Call it after server_group_wait(). */
-void server_group_set_grace(struct conn *c, uint64_t ms);
+/* Lets the leases of a bound connection outlast it by `ms`, unless the connection comes directly
+ * from `own_address`, which the worker has stated.  Call it after server_group_wait(). */
+void server_group_set_grace(struct conn *c, uint64_t ms, struct str own_address);
 
 /* Cancels the connection's wait for the group with this id, or its only wait if `group` is 0.
  * Returns true if the wait is cancelled or there was none; given() is then not called again, not

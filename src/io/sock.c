@@ -762,10 +762,19 @@ sock_listener_port(const struct sock *s)
 void
 sock_remote(const struct sock *s, struct endpoint *e)
 {
+    if (s->proxied && s->proxied->family != 0)
+        *e = *s->proxied;
+    else
+        sock_next_hop(s, e);
+}
+
+void
+sock_next_hop(const struct sock *s, struct endpoint *e)
+{
     struct sockaddr_storage sa    = {0};
     socklen_t               bytes = sizeof sa;
-    *e                            = s->proxied ? *s->proxied : (struct endpoint){0};
-    if (e->family != 0 || getpeername(s->fd, (struct sockaddr *)&sa, &bytes) != 0)
+    *e                            = (struct endpoint){0};
+    if (getpeername(s->fd, (struct sockaddr *)&sa, &bytes) != 0)
         return;
     if (sa.ss_family == AF_UNIX)
         *e = (struct endpoint){.family = 4, .ip = {127, 0, 0, 1}};

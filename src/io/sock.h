@@ -178,6 +178,8 @@ bool sock_is_closing(const struct sock *s);
 void sock_set_peer(struct sock *s, uint32_t timeout_ms);
 /* The other side of a Unix socket is on this machine: it counts as 127.0.0.1, port 0. */
 void sock_remote(const struct sock *s, struct endpoint *e);
+/* Does the same, but gives the proxy's own address for a client behind a proxy. */
+void sock_next_hop(const struct sock *s, struct endpoint *e);
 /* Returns the port at which the sock was accepted; 0 for a Unix socket, and for a dialled sock. */
 uint16_t sock_listener_port(const struct sock *s);
 /* Makes sock_remote() give the address of a client behind a proxy.  Family 0 undoes that. */

@@ -4,8 +4,9 @@
  * Each of the --jobs workers is a process with its own connection.  A worker takes one message,
  * runs the command, and reports the result: "done" for exit code 0, "later" for 75, and "fail"
  * otherwise.  While the command runs, the worker extends the message's lease.  If its connection
- * ends, the broker gives the message to another worker, but only after a grace: a proxy may close
- * its connection to the broker at any time, and the next extension then arrives on another one.
+ * ends, the broker gives the message to another worker.  Behind a proxy, the broker first waits for
+ * a grace: the proxy may close its connection at any time, and the next extension then arrives on
+ * another one.  The broker recognises a proxy because the worker states its own address.
  *
  * SIGTERM, SIGINT, SIGHUP and SIGPIPE are blocked while a command runs, so a worker finishes its
  * message before it exits. */
@@ -17,6 +18,7 @@
 #include "cli/pubsub/execute.h"
 #include "cli/print/plain.h"
 #include "cli/print/view.h"
+#include "client/local.h"
 #include "client/page.h"
 
 #include <signal.h>
@@ -303,7 +305,11 @@ run_take_loop(struct worker *w)
 {
     struct str answer;
     for (;;) {
-        enum hearsay_status s = post_to_group(w, "/take", TAKE_FORM, &answer);
+        char address[LOCAL_ADDRESS_BYTES], form[FORM_BYTES];
+        while (!local_connect(w->h, address))
+            sleep(RETRY_S);
+        snprintf(form, sizeof form, TAKE_FORM "&own_address=%s", address);
+        enum hearsay_status s = post_to_group(w, "/take", form, &answer);
         hold_signals(true);
         if (s == HEARSAY_OK && answer.n > 2 && !handle_take_answer(w, answer)) {
             fprintf(stderr, "hearsay " NAME ": the broker's answer makes no sense\n");

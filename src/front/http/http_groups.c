@@ -88,6 +88,8 @@ static const struct http_param rows[] = {
         HTTP_PARAM("final", TEXT, "1 makes the messages dead letters at once", .schema = "0..1"),
     [GROUP_GRACE] =
         HTTP_PARAM("grace", TEXT, "with hold, how long the leases outlast the connection"),
+    [GROUP_OWN_ADDRESS] = HTTP_PARAM("own_address", TEXT,
+                                     "the worker's IP:PORT; a connection from there gets no grace"),
     [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages", .is_required = true, .is_list = true),
     [HOLD] = HTTP_PARAM("hold", RAW, "give the messages to others when this connection ends",
                         .schema = "0..1"),
@@ -424,7 +426,7 @@ take_messages(struct conn *c, struct http_conn *h, bool is_bound, const struct g
     begin_group_call(h)->is_take = true;
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, is_bound, on_given);
-    server_group_set_grace(c, wanted.grace_ms);
+    server_group_set_grace(c, wanted.grace_ms, a->given[GROUP_OWN_ADDRESS]);
     return ERR_OK;
 }
 

@@ -352,7 +352,7 @@ take_messages(struct conn *c, struct json_conn *j, const struct group_request *r
         return send_refusal(c, j, &refusal, ref);
     conn_deadline(c, mono_after(begin_take(c, j, ref)->began, wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, true, on_given);
-    server_group_set_grace(c, wanted.grace_ms);
+    server_group_set_grace(c, wanted.grace_ms, request->given[GROUP_OWN_ADDRESS]);
     return ERR_OK;
 }
 

@@ -93,7 +93,8 @@ NOTHING(server_spread_change, UNUSED struct conn *c, UNUSED uint64_t group,
         UNUSED const struct mark *record, UNUSED group_answered *answered)
 NOTHING(server_forward_result, UNUSED struct conn *c, UNUSED const struct group *g,
         UNUSED struct group_result *result, UNUSED group_answered *answered)
-NOTHING(server_group_set_grace, UNUSED struct conn *c, UNUSED uint64_t ms)
+NOTHING(server_group_set_grace, UNUSED struct conn *c, UNUSED uint64_t ms,
+        UNUSED struct str own_address)
 
 /* ---- work groups: one that has whatever name is asked for ---- */
 
@@ -101,7 +102,7 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
     "topic",       "start",     "lease",      "retry",      "attempts",
     "max-deliver", "in_flight", "per_worker", "alarm_dead", "alarm_after",
     "ordered_by",  "limit",     "wait",       "delay",      "attempt",
-    "lease_token", "reason",    "final",      "grace",
+    "lease_token", "reason",    "final",      "grace",      "own_address",
 };
 
 static max_align_t some_group;

@@ -143,8 +143,16 @@ server_group_return_unseen(struct conn *c, uint64_t group, struct mono since)
 }
 
 void
-server_group_set_grace(struct conn *c, uint64_t ms)
+server_group_set_grace(struct conn *c, uint64_t ms, struct str own_address)
 {
+    if (own_address.n > 0) {
+        struct endpoint hop;
+        char            text[ENDPOINT_TEXT_BYTES];
+        sock_next_hop(c->sock, &hop);
+        endpoint_text(&hop, text);
+        if (str_eq(own_address, str_of(text)))
+            ms = 0;
+    }
     groups_set_worker_grace(server_groups(c->server), pool_handle(c), ms);
 }
 

@@ -363,14 +363,16 @@ def test_a_command_may_take_longer_than_a_short_lease(broker, tmp_path):
     assert worker.end() == 1
 
 
-@pytest.mark.long
-def test_the_job_of_a_killed_worker_does_not_wait_for_its_lease(broker):
-    # Broken if the grace of `hearsay work` never ended.
-    make(broker, lease="1h", retry="0s")
+@pytest.mark.ci
+@pytest.mark.parametrize("option", ["port", "data"])
+def test_the_job_of_a_killed_worker_does_not_wait_for_its_lease(broker, option):
+    # Broken if `hearsay work` had a grace even without a proxy.
+    make(broker, lease="1h", attempts=1)
     broker.publish("t/a", "x")
-    worker = Client("work", "--port", str(broker.port), "--group", "g", "--", "sh", "-c", "sleep 0.2; kill -9 $PPID")
+    worker = Client("work", f"--{option}", str(getattr(broker, option)), "--group", "g", "--", "sh", "-c", "sleep 0.2; kill -9 $PPID")
     assert worker.end() == 1
-    assert [m["attempt"] for m in take(broker, wait=20)] == [2]
+    [letter] = broker.poll("$dead/g/#", wait=30)[0]
+    assert letter["meta"]["dead-reason"] == "its worker disconnected"
 
 
 @pytest.mark.long

@@ -53,7 +53,7 @@ def find_reason(name, values, old, new):
         return "0.4.0 ignores the policy of a query"
     if new == (old[0], old[1].replace('"admin":true}', '"admin":true,"points":true}')):
         return "the rights have one more key"
-    if name in ("final", "grace") and new[0] == 400:
+    if name in ("final", "grace", "own_address") and new[0] == 400:
         return "0.4.0 does not know this parameter of work groups"
     if name == "factor" or new[1] != old[1] == new[1].replace(", factor", ""):
         return "a rename has a factor"

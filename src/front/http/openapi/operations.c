@@ -290,7 +290,7 @@ const struct api_operation api_operations[] = {
         .summary   = "wait for messages, and lease them",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "limit,wait,hold,grace",
+        .only      = "limit,wait,hold,grace,own_address",
         .answers   = take_answers,
     },
     {
