@@ -240,15 +240,28 @@ next_retired(const struct session *s, const struct journal *j, uint32_t *at)
     return NULL;
 }
 
-/* Where nothing is asked for of what is gone. */
-static uint64_t
-retired_stamp(const struct journal *j)
+/* A new reader gets no gap for a retired stream, so its stamp covers these streams.  But that stamp
+ * must not claim a stream whose messages are all here, although other brokers have retired it.  The
+ * stamp stays below such a stream, and the later retired streams get marks instead. */
+static void
+pass_all_retired(struct session *s, const struct journal *j)
 {
-    uint64_t              stamp = 0;
     const struct retired *r;
+    const struct stream  *st;
+    s->stamp = 0;
     for (uint32_t at = 0; (r = pool_next(&j->retired, &at));)
-        stamp = highest(stamp, r->stamp);
-    return stamp;
+        s->stamp = highest(s->stamp, r->stamp);
+    for (uint32_t at = 0; s->stamp > 0 && (st = pool_next(&j->streams, &at));) {
+        r = journal_retired_head(j, st);
+        if (st->floor > 0 || st->visible == 0 ||
+            !(r || st->over_at > 0 || journal_may_be_retired(j, st)))
+            continue;
+        uint64_t claims = r && r->stamp < st->visible_stamp ? r->stamp : st->visible_stamp;
+        if (claims > 0 && claims <= s->stamp)
+            s->stamp = claims - 1;
+    }
+    for (uint32_t at = 0; (r = next_retired(s, j, &at));)
+        resume_at(s, r);
 }
 
 /* ---- starting ---- */
@@ -283,6 +296,22 @@ enter_head(struct session *s, const struct journal *j)
     session_enter(s, SESSION_HEAD);
 }
 
+static void
+start_behind_seen(struct sessions *all, struct session *s, const struct journal *j)
+{
+    journal_drop_retired(j, &s->seen.more, s->stamp);
+    place_in_missing_streams(s, j);
+    bool lacks_retired = next_retired(s, j, &(uint32_t){0});
+    if (vector_covers(&s->seen.more, session_end_vector(s, j)) && !lacks_retired) {
+        enter_head(s, j);
+        return;
+    }
+    session_enter(s, SESSION_BEHIND);
+    s->lsn        = journal_first_missing(j, &s->seen.more);
+    s->retired_at = lacks_retired ? 0 : SESSION_NAMED_ALL;
+    session_make_ready(all, s);
+}
+
 enum err
 session_start_at(struct sessions *all, struct session *s, const struct journal *j,
                  const struct vector *seen, uint64_t stamp)
@@ -291,17 +320,7 @@ session_start_at(struct sessions *all, struct session *s, const struct journal *
     if (e != ERR_OK)
         return e;
     s->stamp = stamp;
-    journal_drop_retired(j, &s->seen.more, s->stamp);
-    place_in_missing_streams(s, j);
-    bool lacks_retired = next_retired(s, j, &(uint32_t){0});
-    if (vector_covers(&s->seen.more, session_end_vector(s, j)) && !lacks_retired) {
-        enter_head(s, j);
-        return ERR_OK;
-    }
-    session_enter(s, SESSION_BEHIND);
-    s->lsn        = journal_first_missing(j, &s->seen.more);
-    s->retired_at = lacks_retired ? 0 : SESSION_NAMED_ALL;
-    session_make_ready(all, s);
+    start_behind_seen(all, s, j);
     return ERR_OK;
 }
 
@@ -309,7 +328,12 @@ enum err
 session_start_earliest(struct sessions *all, struct session *s, const struct journal *j,
                        const struct vector *floors)
 {
-    return session_start_at(all, s, j, floors, retired_stamp(j));
+    enum err e = vector_copy(&s->seen.more, floors);
+    if (e != ERR_OK)
+        return e;
+    pass_all_retired(s, j);
+    start_behind_seen(all, s, j);
+    return ERR_OK;
 }
 
 void
@@ -317,7 +341,7 @@ session_start_since(struct sessions *all, struct session *s, const struct journa
                     struct wall since)
 {
     session_enter(s, SESSION_BEHIND);
-    s->stamp   = retired_stamp(j);
+    pass_all_retired(s, j);
     s->by_time = true;
     s->since   = since;
     s->lsn     = 0;
@@ -328,8 +352,8 @@ void
 session_start_lsn(struct sessions *all, struct session *s, const struct journal *j, uint64_t lsn)
 {
     CHECK(lsn > 0);
-    s->stamp = retired_stamp(j);
-    s->lsn   = lsn;
+    pass_all_retired(s, j);
+    s->lsn = lsn;
     session_enter(s, SESSION_BEHIND);
     session_make_ready(all, s);
 }

@@ -503,6 +503,38 @@ other_starts_lack_no_retired_stream(void **state)
     close_desk(&d);
 }
 
+/* Broken when a new reader skips messages that are in the log, because a peer has retired their
+ * stream at its end or before it. */
+static void
+a_new_reader_gets_a_stream_that_only_a_peer_has_retired(void **state)
+{
+    (void)state;
+    for (uint64_t head = 1; head <= 2; head++) {
+        struct desk   d;
+        struct writer gone = writer_of(1), kept = writer_of(7);
+        open_desk(&d, 1 << 20);
+        store(&d, write_batch(&gone, (struct writing){.lamport = 30}));
+        disk_retains(&d, 1);
+        core_hears(&d, &gone.stream, 1);
+        store(&d, write_batch(&kept, (struct writing){.count = 2, .lamport = 10}));
+        journal_told_retired(&d.j, &(struct retired){.id = 7, .head = head, .stamp = 9 + head}, 0);
+
+        struct session *s[] = {subscribe(&d, "t", 1), subscribe(&d, "t", 1), subscribe(&d, "t", 1)};
+        assert_int_equal(session_start_earliest(&d.all, s[0], &d.j, &nothing), ERR_OK);
+        session_start_lsn(&d.all, s[1], &d.j, 2);
+        session_start_since(&d.all, s[2], &d.j, (struct wall){1});
+        sessions_page(&d.all, pool_handle(s[2]), assert_reads(&d, s[2], READ_SINCE));
+        for (int i = 0; i < 3; i++) {
+            struct session *resumed = resume_by_cursor(&d, s[i]);
+            assert_next(&d, resumed, 7, 1);
+            assert_next(&d, resumed, 7, 2);
+            assert_quiet(&d, resumed);
+            assert_cursor(&d, resumed, &VECTOR({7, 2}));
+        }
+        close_desk(&d);
+    }
+}
+
 /* Broken when a client that reads nothing for weeks loses in silence what was retired
  * meanwhile, since then no page names it. */
 static void
@@ -677,6 +709,7 @@ main(void)
         cmocka_unit_test(a_retired_stream_keeps_its_count_of_expired_messages),
         cmocka_unit_test(one_may_leave_between_retired_streams),
         cmocka_unit_test(other_starts_lack_no_retired_stream),
+        cmocka_unit_test(a_new_reader_gets_a_stream_that_only_a_peer_has_retired),
         cmocka_unit_test(a_stream_is_retired_under_one_that_lags),
         cmocka_unit_test(a_stream_is_retired_under_others),
         cmocka_unit_test(cursors_shrink),
