@@ -128,16 +128,15 @@ is_refused_for_good(const struct worker *w, enum hearsay_status s)
            (hearsay_http_status(w->h) < 502 || hearsay_http_status(w->h) > 504);
 }
 
-/* Creates the group for each --topic, unless it exists.  On failure, it prints the reason and
- * returns false. */
-static bool
-make_group(const struct worker *w, const char *start)
+/* Creates the group with the filters from `first_index` on, unless it exists. */
+static enum hearsay_status
+post_filters(const struct worker *w, const char *start, const struct option_value *filters,
+             unsigned first_index)
 {
-    const struct option_value *filters = options_value(w->options, "topic");
-    struct buf                 form    = {0};
-    struct str                 answer;
+    struct buf form = {0};
+    struct str answer;
     buf_sayf(&form, "start=%s", start);
-    for (unsigned i = 0; i < filters->count; i++) {
+    for (unsigned i = first_index; i < filters->count; i++) {
         buf_sayf(&form, "&topic=");
         for (const char *c = filters->text[i]; *c != '\0'; c++)
             buf_sayf(&form, "%%%02X", (unsigned char)*c);
@@ -145,6 +144,24 @@ make_group(const struct worker *w, const char *start)
     buf_append(&form, STR("\0"));
     enum hearsay_status s = post_to_group(w, "", (const char *)buf_str(&form).p, &answer);
     buf_fini(&form);
+    return s;
+}
+
+/* Creates the group for each --topic, unless it exists.  On failure, it prints the reason and
+ * returns false.  A group that 0.4.0 made from the same options has only the last --topic. */
+static bool
+make_group(const struct worker *w, const char *start)
+{
+    const struct option_value *filters = options_value(w->options, "topic");
+    const unsigned             last    = filters->count - 1;
+    enum hearsay_status        s       = post_filters(w, start, filters, 0);
+    if (last > 0 && s == HEARSAY_REFUSED && strstr(hearsay_text(w->h), "(other_topic)")) {
+        s = post_filters(w, start, filters, last);
+        if (s == HEARSAY_OK)
+            print_line(
+                "warning: the group %s has only the topic %s; create another group for the others",
+                w->group, filters->text[last]);
+    }
     if (s != HEARSAY_OK)
         cli_fail(NAME, w->h, s);
     return s == HEARSAY_OK;

@@ -223,6 +223,21 @@ def test_the_command_creates_a_group_with_several_filters(broker):
 
 
 @pytest.mark.ci
+def test_the_command_serves_a_group_that_has_only_its_last_filter(broker):
+    # Broken if a worker no longer started with the group that 0.4.0 had made from the same options.
+    make(broker, topic="t/b")
+    broker.publish("t/b", "job\n")
+    assert broker.cli("work", "--group", "g", "--topic", "t/b", "--topic", "t/a", "--", "cat").returncode == 5
+    worker = Client("work", "--port", str(broker.port), "--group", "g", "--topic", "t/a", "--topic", "t/b", "--", "cat")
+    try:
+        worker.wait_lines(1)
+        worker.wait_err("only the topic t/b")
+    finally:
+        worker.signal(15)
+        worker.end()
+
+
+@pytest.mark.ci
 def test_the_command_reports_a_failure_although_its_log_is_closed(broker):
     # Broken if SIGPIPE ended the worker between a job and its result.
     def break_standard_error():
