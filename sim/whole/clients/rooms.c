@@ -169,15 +169,18 @@ rooms_await_hearing(struct caller *c)
 
 /* ---- the rules: each query returns what is wrong ---- */
 
+/* The JSON of the retained state `s`.  A flipped bit changes its closing brace, and the broker
+ * repairs that only when it reads the message, so these queries restore the brace themselves. */
+#define STATE_JSON "(substr(CAST(s.body AS TEXT), 1, length(CAST(s.body AS TEXT)) - 1) || '}')"
 #define TABLES                                                                                     \
     "WITH message AS (SELECT topic, id, lamport, CAST(body AS TEXT) AS body, "                     \
     "  CAST(headers AS TEXT) AS headers FROM log WHERE kind IN ('message', 'late')), "             \
     "reading AS MATERIALIZED (SELECT *, body ->> 't' AS t, "                                       \
     "  row_number() OVER (PARTITION BY topic ORDER BY lamport DESC, id DESC) AS age "              \
     "  FROM message WHERE topic LIKE 'room/_' AND json_valid(body)), "                             \
-    "state AS (SELECT topic, CAST(body AS TEXT) ->> 'state' AS state, "                            \
+    "state AS (SELECT topic, " STATE_JSON " ->> 'state' AS state, "                                \
     "  CAST(substr(CAST(headers AS TEXT), instr(CAST(headers AS TEXT), 'alarm-stamp: ') + 13) "    \
-    "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%/room/_') "
+    "  AS INTEGER) AS stamp FROM retained s WHERE topic LIKE '$alarms/%/room/_') "
 
 /* A state may have a cause that is newer than the last reading of the log, if a fault has lost
  * that reading.  It is then right, too.  If the newest reading is deleted, a topic has none, even
@@ -212,8 +215,8 @@ rooms_await_hearing(struct caller *c)
 #define UNNOTICED_PROBES(is_alive)                                                                 \
     "SELECT p.topic || ' has the state ' || ifnull(CAST(s.body AS TEXT), 'none') FROM latest p "   \
     "LEFT JOIN retained s ON s.topic = '$alarms/probe/' || p.topic "                               \
-    "WHERE p.topic LIKE 'room/probe/_' AND coalesce(CAST(s.body AS TEXT) ->> 'reason', "           \
-    "CAST(s.body AS TEXT) ->> 'state', 'off') <> iif(" is_alive ", 'off', 'no-data')"
+    "WHERE p.topic LIKE 'room/probe/_' AND coalesce(" STATE_JSON " ->> 'reason', " STATE_JSON      \
+    " ->> 'state', 'off') <> iif(" is_alive ", 'off', 'no-data')"
 /* A state names the last fresh value.  The next one may be on its way for ANSWER_MS of the 10 s. */
 #define BLAMED_PROBES                                                                              \
     TABLES                                                                                         \
