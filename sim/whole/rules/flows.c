@@ -35,6 +35,20 @@ excuses_ignorance(struct judge *j, const struct attempt *earlier, uint32_t broke
                          has_started ? peers_lacked : is_unreached);
 }
 
+/* Only its wall clock tells a broker how long it was down (core/past.h).  If that clock was set
+ * back, no broker can tell the message from one that was published behind a cut after `at`. */
+static bool
+has_lost_its_age(const struct judge *j, const struct attempt *a, int64_t at, int64_t delivered_at)
+{
+    int64_t set_ms = 0;
+    EACH_ROW(incident, i, j->history, incidents)
+        if (i->kind == INCIDENT_CLOCK_STEP && i->broker == a->broker &&
+            (int64_t)i->began_ms >= a->sent_at && (int64_t)i->began_ms <= delivered_at)
+            set_ms += i->amount;
+    return a->answered_at - set_ms + LATENCY_MS > at &&
+           has_started_since(j, a->broker, at, delivered_at);
+}
+
 /* A message that its publisher has repeated may have a second copy, which is a new message. */
 static void
 check_delivery(struct judge *j, const struct delivery *d)
@@ -43,7 +57,9 @@ check_delivery(struct judge *j, const struct delivery *d)
     const struct attempt    *a = d->message->attempts;
     if (c->client->role != ROLE_GATE || a->next || a->answer != ANSWER_STORED ||
         a->answered_at + LATENCY_MS > c->accepted_at ||
-        excuses_ignorance(j, a, c->broker, c->accepted_at))
+        excuses_ignorance(j, a, c->broker, c->accepted_at) ||
+        judge_excuses(j, EXCEPTION_unknown_across_cut,
+                      has_lost_its_age(j, a, c->accepted_at, d->at)))
         return;
     judge_violate(j, RULE_subscription_gets_nothing_older,
                   "%s connected to %c at %.3f, and got %s, which %c had acknowledged at %.3f",

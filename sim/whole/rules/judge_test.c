@@ -1500,6 +1500,21 @@ gate_gets_old_command(void)
 }
 
 static void
+start_origin_last(void)
+{
+    add_fault(INCIDENT_STOP, B, T - 5000, T + 10000);
+    add_fault(INCIDENT_STOP, A, T + 5000, T + 20000);
+    step_clock(A, T + 6000, -5000); /* the command still seems older than the subscription */
+}
+
+static void
+start_origin_last_with_old_clock(void)
+{
+    start_origin_last();
+    step_clock(A, T + 7000, -60000);
+}
+
+static void
 old_state_wins(void)
 {
     struct message *open   = publish(MESSAGE_DOOR, 1, T);
@@ -1779,6 +1794,9 @@ static const struct damage damages[] = {
     NOT_EXCUSED(reader_gets_twice, reader_gets_each_once, cut),
     EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, cut, unknown_across_cut),
     NOT_EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, start_peer_in_cut),
+    NOT_EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, start_origin_last),
+    EXCUSED(gate_gets_old_command, subscription_gets_nothing_older,
+            start_origin_last_with_old_clock, unknown_across_cut),
     EXCUSED(old_state_wins, newer_state_stays, cut, unknown_across_cut),
     NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_in_cut),
     NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_with_wrong_clock),
@@ -1941,6 +1959,23 @@ a_start_does_not_fetch_a_later_change(void **state)
     assert_int_equal(judge(user_is_added_just_after_a_start, NULL, &verdict), RULE_END);
 }
 
+static void
+will_follows_a_leap(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
+    c->will_delay_ms     = 3000;
+    send_will(c, A, T + 3);
+}
+
+static void
+a_leap_ends_the_delay_of_a_will(void **state)
+{
+    static struct verdict verdict;
+    (void)state;
+    assert_int_equal(judge(will_follows_a_leap, NULL, &verdict), RULE_will_is_not_early);
+    assert_int_equal(judge(will_follows_a_leap, leap_by_a_week, &verdict), RULE_END);
+}
+
 static enum rule probed_rule;
 
 static void
@@ -1974,6 +2009,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_anomaly_violates_its_rule_unless_its_fault_excuses_it),
         cmocka_unit_test(a_start_does_not_fetch_a_later_change),
+        cmocka_unit_test(a_leap_ends_the_delay_of_a_will),
         cmocka_unit_test(each_rule_and_exception_has_a_case),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

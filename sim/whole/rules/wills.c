@@ -145,13 +145,14 @@ find_objection(const struct judge *j, const struct connection *c, const struct c
         return "was connected";
     if (c->will_delay_ms == 0 || (next && !next->has_session))
         return NULL;
-    if (at < c->heard_at + c->will_delay_ms - LATENCY_MS)
+    int64_t due_at = timeline_after(j->timeline, c->heard_at, c->will_delay_ms);
+    if (at < due_at - LATENCY_MS)
         return "had a delay";
     if (!next || next->accepted_at > at - LATENCY_MS)
         return NULL;
     *is_unaware |= had_not_heard(j, sent, next, next->accepted_at);
     /* The will was due if the client returned only after the delay. */
-    return next->accepted_at < c->heard_at + c->will_delay_ms ? "had returned" : NULL;
+    return next->accepted_at < due_at ? "had returned" : NULL;
 }
 
 static void
