@@ -322,13 +322,15 @@ report_counts(const struct history_input *in, const struct options *o, const str
     const struct arrival *a          = &sum->arrival;
     const uint64_t        text_count = in->text_count - in->known_text_count;
     const bool            is_quiet   = options_flag(o, "quiet") || is_dry_run(o);
+    /* Scripts match this line, so it has singular forms only at a terminal. */
+    const bool is_terminal = isatty(STDERR_FILENO);
     if (!is_quiet)
         cli_sayf(
-            o,
-            "%llu line%s gave %llu series with %llu row%s, of which %llu were new to the broker\n",
-            (unsigned long long)in->line, history_plural(in->line),
+            o, "%llu line%s gave %llu series with %llu row%s, of which %llu %s new to the broker\n",
+            (unsigned long long)in->line, is_terminal ? history_plural(in->line) : "s",
             (unsigned long long)in->spool.series_count, (unsigned long long)sum->rows,
-            history_plural(sum->rows), (unsigned long long)sum->changed);
+            is_terminal ? history_plural(sum->rows) : "s", (unsigned long long)sum->changed,
+            is_terminal && sum->changed == 1 ? "was" : "were");
     if (text_count > 0 && !(is_quiet && a->keeps_texts))
         cli_sayf(o, "the file also has %llu text%s%s\n", (unsigned long long)text_count,
                  history_plural(text_count),

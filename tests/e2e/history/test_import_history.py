@@ -103,3 +103,13 @@ def test_a_terminal_shows_the_progress(broker: Broker) -> None:
             break
     command.process.stdin.close()
     assert command.end() == 0 and "lines/s" in command.err and "gave 1 series" in command.err
+
+
+@pytest.mark.parametrize("tty, counts", [(False, "1 rows, of which 1 were new"), (True, "1 row, of which 1 was new")])
+def test_the_counts_keep_their_wording_for_scripts(cluster, tmp_path, tty, counts):
+    # Broken if a script that reads the counts failed for a single row, or a person got bad grammar.
+    [broker] = cluster.make(1, args=ON)
+    (file := tmp_path / "meter.csv").write_text(f"time,power\n{NOON},230\n")
+    command = Client("import", "--port", str(broker.port), "--history", "--topic", "meter", str(file), tty=tty)
+    command.wait_err(counts)
+    assert command.end() == 0

@@ -89,7 +89,7 @@ def test_the_report_counts_the_texts_that_fill_no_gap(cluster: Cluster) -> None:
     # Broken if the report says that the broker keeps a text that was left out.
     broker = cluster.make(1, args=[*ON, "--readings", "1y"])[0]
     lines = [f'm s="a b" {START + i * QUARTER}\n' for i in range(3)]
-    assert "1 line gave" in import_text(broker, lines[0])
+    assert "also has 1 text" in import_text(broker, lines[0])
     said = import_text(broker, "".join(lines[:2]), "--fill-gaps")
     assert "1 reading left out" in said and "has 1 text, which the broker keeps" in said
     assert "2 readings left out" in import_text(broker, "".join(lines[:2]), "--fill-gaps")
