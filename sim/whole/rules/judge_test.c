@@ -1032,6 +1032,18 @@ share_resends_after_return(void)
 }
 
 static void
+share_forgets_resend(void)
+{
+    struct connection *c = subscribe_as(ROLE_MEMBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T - 5000);
+    struct delivery   *d = deliver(m, c, T - 4998);
+    d->finished_on       = connect_at(end_at(c, ENDING_DROPPED, T - 4900)->client, A, T - 60);
+    d->finished_at       = T - 50;
+    c = connect_at(end_at(d->finished_on, ENDING_DROPPED, T)->client, A, T + 21000);
+    deliver(m, c, T + 21020)->has_dup_flag = true;
+}
+
+static void
 share_repeats(void)
 {
     repeat_to(ROLE_MEMBER, 2, T);
@@ -1705,6 +1717,8 @@ static const struct damage damages[] = {
     EXCUSED(share_resends_after_return, share_delivers_once, stop_both,
             qos2_repeated_without_replica),
     NOT_EXCUSED(share_resends_after_return, share_delivers_once, stop),
+    EXCUSED(share_forgets_resend, share_delivers_once, stop_with_full_disk, session_not_saved),
+    NOT_EXCUSED(share_forgets_resend, share_delivers_once, stop),
     EXCUSED(share_repeats_unfinished_message, share_delivers_once, lose_disk_later,
             share_repeats_after_crash),
     NOT_EXCUSED(share_repeats_removed_message, share_delivers_once, set_retention),

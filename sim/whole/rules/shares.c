@@ -165,7 +165,9 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     if (judge_excuses(
             j, EXCEPTION_session_not_saved,
             judge_was_not_saved(j, first->connection->broker,
-                                earlier_of(first->finished_at, first->connection->ended_at))))
+                                earlier_of(first->finished_at, first->connection->ended_at)) ||
+                (first->finished_on &&
+                 judge_was_not_saved(j, first->finished_on->broker, first->finished_at))))
         return true;
 
     /* The member's session has gone on from an old copy, and resends what that has in flight. */
