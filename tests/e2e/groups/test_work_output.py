@@ -47,7 +47,8 @@ def test_the_reason_lacks_other_output(broker, streams):
 def test_a_process_keeps_its_standard_error_after_the_worker_has_ended(broker, tmp_path):
     # Broken if SIGPIPE killed a process that a job had started, or if the worker left a process of its own behind.
     os.mkfifo(go := tmp_path / "go")
-    with run_job(broker, f"(read -r _ < {go}; echo late >&2; echo alive) &", subprocess.PIPE, subprocess.PIPE) as worker:
+    script = f"(read -r _ < {go}; echo late >&2; echo alive) &"
+    with run_job(broker, script, subprocess.PIPE, subprocess.PIPE) as worker:
         with open(go, "w"):
             worker.terminate()
             assert worker.wait(30) == 0
