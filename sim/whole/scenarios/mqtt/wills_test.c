@@ -1547,3 +1547,26 @@ SCENARIO(a_will_is_left_to_its_restarted_broker)
 }
 
 SCENARIOS_MAIN
+
+/* The repeated birth waits behind a commit that hangs, and is dropped at the disk's timeout. */
+SCENARIO(a_birth_is_repeated_again_if_the_disk_loses_the_repair)
+{
+    start_cluster(2);
+    struct actor *board = board_connects(A), *old = lamp_connects(B, "clean");
+    world_run_for(1000);
+    net_isolate(1u << B);
+    resets(old);
+    world_run_for(15000);
+    struct actor *lamp = lamp_connects(A, "clean");
+    for (int i = 0; i < 20; i++) /* the will must not win at B, which would then repair it */
+        publishes(lamp, "topic=state payload=online qos=1 retain");
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(last_word(stored(A, "state")), "offline"));
+    world_run_for(100);
+    disk_set_hanging(A, true);
+    sends(board, "PUBLISH topic=other payload=x qos=1 id=1");
+    world_run_for(30000);
+    disk_set_hanging(A, false);
+    heal_and_settle();
+    expect_state("online");
+}

@@ -380,6 +380,9 @@ mqtt_states_turn(struct mqtt_server *mqtt)
         list_remove(at);
         d->is_contradicted |= is_lost && !w && d->rank != 0;
         wake_device(mqtt, d);
+        struct mqtt_session *s = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
+        if (is_lost && !w && s && s->conn)
+            mqtt_birth_repair(s, false);
         if (!w)
             continue;
         if (!is_lost && w->state == WORD_SAID)
@@ -645,8 +648,11 @@ repair_device(struct mqtt_server *mqtt, struct device_state *d)
 {
     struct mqtt_session *s          = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
     struct mono          now        = server_now(mqtt->server);
+    uint64_t             taken      = server_own_publishes(mqtt->server).taken;
     bool                 is_settled = !s || !s->conn || mqtt_birth_settle(s);
     struct last_word    *w          = d->word;
+    if (!w && server_own_publishes(mqtt->server).taken > taken) /* the birth is being repeated */
+        await_commit(mqtt, d);
     if (!list_is_empty(&d->in_storing) || d->is_reading ||
         (w && w->state == WORD_HELD && mono_since(now, w->changed_at) < HOLD_MS))
         return false;
