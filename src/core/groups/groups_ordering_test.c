@@ -259,6 +259,29 @@ a_successor_keeps_the_order(void **state)
     assert_int_equal(group_item(group(), (struct mark){8, 8})->state, ITEM_BLOCKED);
 }
 
+/* Broken if a job stayed blocked for ever, because only a record of its failure is left. */
+static void
+a_removed_job_gets_a_key_at_the_end_of_the_log(void **state)
+{
+    (void)state;
+    define(1);
+    run(0);
+    struct paper *p = begin_paper();
+    buf_sayf(&p->headers, RECORD_LINE GROUP_RECORDS "%016llx/5/1\n",
+             (unsigned long long)group_id(group()));
+    buf_sayf(&p->body, "0 8 1 0 1 0 ");
+    finish_paper(p);
+    run(GROUP_SNAPSHOT_MS);
+    write_all();
+    assert_int_equal(next(), 0);
+
+    assert_int_equal(vector_raise(&o->seen, (struct mark){8, 1}), ERR_OK);
+    group_on_read_to_end(group());
+    run(GROUP_SNAPSHOT_MS);
+    write_all();
+    assert_int_equal(next(), 1);
+}
+
 /* Applies a record in which another broker has finished a message. */
 static void
 finish_elsewhere(uint64_t seq)
@@ -382,7 +405,7 @@ main(void)
         TEST(one_of_each_kind_goes_at_a_time), TEST(so_far_it_looks_ahead),
         TEST(a_successor_keeps_the_order),     TEST(what_has_no_order_goes_alone),
         TEST(without_order_all_come_again),    TEST(a_repeat_holds_up_its_key),
-        TEST(a_successor_waits_for_a_repeat),
+        TEST(a_successor_waits_for_a_repeat),  TEST(a_removed_job_gets_a_key_at_the_end_of_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,6 +24,7 @@ struct desk {
     uint32_t            count, known; /* the latter on disk: groups_has */
     struct group_action given[GIVEN];
     uint32_t            gives, burials;
+    uint64_t            highest_asked; /* the highest stream that groups_has was asked for */
 };
 
 static struct desk *d;
@@ -32,6 +33,7 @@ static bool
 has(const void *ctx, struct mark m)
 {
     (void)ctx;
+    d->highest_asked = m.stream > d->highest_asked ? m.stream : d->highest_asked;
     return m.stream != 99 || m.seq <= d->known;
 }
 
@@ -492,6 +494,16 @@ a_report_waits_for_its_records(void **state)
     buf_fini(&text);
 }
 
+/* Broken if the timeouts for lost records ran one after another. */
+static void
+a_report_asks_for_all_its_records_at_once(void **state)
+{
+    (void)state;
+    run(0);
+    groups_on_frame(d->at[0], &d->addr[2], STR("r 1 6 102 0 2 99 5 9999 1 "), d->now);
+    assert_int_equal(d->highest_asked, 9999);
+}
+
 /* Broken if a worker that wants many waited until there are so many, or if one group could have
  * more at a time than it may. */
 static void
@@ -889,6 +901,7 @@ main(void)
         TEST(a_lost_grant_is_taken_back),
         TEST(a_lost_grant_is_taken_back_while_messages_arrive),
         TEST(a_report_waits_for_its_records),
+        TEST(a_report_asks_for_all_its_records_at_once),
         TEST(what_is_done_is_summed_up),
         TEST(a_worker_gets_what_there_is),
         TEST(what_is_gone_is_counted),

@@ -129,6 +129,22 @@ page_of(const struct entry *entry, uint32_t count, const char *body)
     return p;
 }
 
+/* Broken when a broker that starts from a backup gives a connection a lower stamp than its earlier
+ * process has given, so that an old replica outranks the session. */
+static void
+a_broker_that_is_behind_stamps_a_resumed_session_by_its_clock(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct heard h    = {0};
+    struct fact  take = take_of(false);
+    open_linked(&d);
+    d.b->ready.config.has_log = true;
+    tell(&d, &h, &take);
+    assert_true(h.take.stamp > (uint64_t)d.b->wall.ms * STAMPS_PER_MS);
+    close_desk(&d);
+}
+
 /* Broken when a client of a single broker, or of one beside an older release, waits for others. */
 static void
 nobody_is_asked_who_cannot_know(void **state)
@@ -818,6 +834,7 @@ main(void)
         cmocka_unit_test(each_read_is_for_one_client),
         cmocka_unit_test(a_client_connects_once_more),
         cmocka_unit_test(what_was_given_is_passed_on),
+        cmocka_unit_test(a_broker_that_is_behind_stamps_a_resumed_session_by_its_clock),
         cmocka_unit_test(a_new_link_is_told_the_place),
         cmocka_unit_test(a_client_beyond_the_limit_of_takes_is_announced),
         cmocka_unit_test(a_new_link_is_told_who_is_connected),

@@ -384,7 +384,8 @@ SCENARIO(a_hook_is_not_up_before_its_backlog_is_counted)
     expect_within(PATIENCE_MS, is_text(reported(A, "backlog"), "2000"));
     machine_kill(A);
     start_broker(A);
-    expect_within(PATIENCE_MS, is_text(reported(A, "state"), "up"));
+    expect_within(PATIENCE_MS, !is_text(reported(A, "state"), "starting"));
+    expect_text(reported(A, "state"), "up");
     expect_text(reported(A, "backlog"), "2000");
 }
 
@@ -413,6 +414,24 @@ SCENARIO(a_rolling_restart_repeats_nothing)
         await_cluster();
         expect_accepted("1 2 3");
     }
+}
+
+/* The ill broker has got a lease for a message that its own log never takes. */
+SCENARIO(a_broker_whose_disk_fails_returns_a_message_that_it_lacks)
+{
+    start_with_hook(2, "");
+    world_run_for(5000);
+    publish(A, "1");
+    expect_accepted("1");
+    uint32_t runner = last_broker;
+    world_run_for(1000);
+    disk_set_slow(runner, 300, 0);
+    expect_http(201, 1 - runner, "POST /topics/other", "keeps the disk busy");
+    world_run_for(50);
+    publish(1 - runner, "2");
+    world_run_for(50);
+    disk_set_full(runner, true);
+    expect_within(5000, is_text(accepted, "1 2"));
 }
 
 SCENARIO(a_broker_with_a_full_disk_passes_the_hook_on)

@@ -90,6 +90,26 @@ SCENARIO(a_subscriber_that_continues_from_a_lent_copy_gets_the_true_state)
     expect_that(strstr(payloads(board), "asleep"));
 }
 
+/* B continues from a replica that has got "off", while its own log ends with "on". */
+SCENARIO(a_broker_that_lags_repeats_no_older_state)
+{
+    struct actor *board = visit_other_side("");
+    heal_and_settle();
+    subscribes(board, "filter=state/# qos=2");
+    struct actor *lamp = connects(A, "client=lamp clean");
+    world_run_for(1000);
+    forgets_payloads(board);
+    publishes(lamp, "topic=state/lamp payload=on qos=2 retain");
+    world_run_for(100);
+    disk_set_full(B, true);
+    publishes(lamp, "topic=state/lamp payload=off qos=2 retain");
+    world_run_for(500);
+    machine_pause(A);
+    reconnects(board, B, "present=1");
+    world_run_for(500);
+    expect_text(payloads(board), "on off");
+}
+
 /* Only the broker that has noticed the crossing knows which states are in doubt. */
 SCENARIO(a_subscriber_that_moves_on_after_the_cut_gets_all_states)
 {

@@ -753,6 +753,26 @@ SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
     expect_text(stored(B, "t"), "x");
 }
 
+/* B continues from a replica, and has only an earlier publish with the same identifier.  It would
+ * pass that digest on, and A would take the repeat for a new message. */
+SCENARIO(a_copy_does_not_take_an_earlier_publish_for_a_missing_one)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=command qos=2");
+    publishes(meter, "topic=u payload=y qos=2 id=7");
+    world_run_for(1000);
+    disk_set_full(B, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    world_run_for(3000);
+    stop_broker(A);
+    reconnects(meter, B, "present=1");
+    start_broker(A);
+    world_run_for(15000);
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 /* B's row would have the identifier, and the next process would take the message for stored. */
 SCENARIO(a_row_does_not_vouch_for_a_publish_that_never_arrives)
 {

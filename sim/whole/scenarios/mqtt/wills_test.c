@@ -1121,7 +1121,18 @@ lose_lamp_while_disk_fails(void)
 /* The stop would delete the will's record, and leave the will only on the broker's own disk. */
 SCENARIO(a_will_that_waits_for_the_disk_survives_its_loss)
 {
-    lose_lamp_while_disk_fails();
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    for (uint32_t broker = A; broker <= B; broker++) { /* or else B would store the will for A */
+        disk_set_failing(broker, 100);
+        expect_http(503, broker, "POST /topics/other", "x");
+    }
+    resets(lamp);
+    world_run_for(2500);
+    disk_set_failing(B, 0);
+    world_run_for(500); /* B has just recovered, and A does not know that yet */
+    disk_set_failing(A, 0);
     stop_broker(A);
     disk_erase(A);
     start_broker(A);
@@ -1546,8 +1557,6 @@ SCENARIO(a_will_is_left_to_its_restarted_broker)
     expect_text(stored(B, "state"), "offline");
 }
 
-SCENARIOS_MAIN
-
 /* The repeated birth waits behind a commit that hangs, and is dropped at the disk's timeout. */
 SCENARIO(a_birth_is_repeated_again_if_the_disk_loses_the_repair)
 {
@@ -1570,3 +1579,5 @@ SCENARIO(a_birth_is_repeated_again_if_the_disk_loses_the_repair)
     heal_and_settle();
     expect_state("online");
 }
+
+SCENARIOS_MAIN
