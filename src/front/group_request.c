@@ -523,6 +523,20 @@ group_request_change(struct conn *c, struct str verb, const struct group_request
 
 /* ---- taking messages ---- */
 
+/* The address is only compared, so its characters and its port are all that is checked. */
+static bool
+looks_like_address(struct str text)
+{
+    size_t   colon = 0;
+    uint64_t port;
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] == ':')
+            colon = i;
+        else if (!str_holds(STR("0123456789abcdef.[]"), str_cut(text, i, i + 1)))
+            return false;
+    return colon > 0 && str_to_u64(str_cut(text, colon + 1, text.n), &port) && port <= UINT16_MAX;
+}
+
 bool
 group_request_read_take(const struct group_request *request, struct group_take *take,
                         struct group_refusal *refusal)
@@ -535,6 +549,9 @@ group_request_read_take(const struct group_request *request, struct group_take *
         return refuse_parameter(refusal, "wait must be a number of seconds from 0 to 60");
     if (!read_ms(request, GROUP_GRACE, &grace_ms))
         return refuse_parameter(refusal, "grace must be a time up to 1d");
+    if (is_given(request, GROUP_OWN_ADDRESS) &&
+        !looks_like_address(request->given[GROUP_OWN_ADDRESS]))
+        return refuse_parameter(refusal, "own_address must be IP:PORT, such as 10.0.0.7:40312");
     *take = (struct group_take){(uint32_t)limit, wait > 0 ? wait * 1000 : AT_ONCE_MS, grace_ms};
     return true;
 }

@@ -63,7 +63,9 @@ run_relay(int read_end, int worker, bool carries_output)
 {
     struct buf tail = {0};
     sigset_t   all;
-    sigfillset(&all); /* a command may still write after Ctrl-C, or after systemd's SIGTERM */
+    /* A command may still write after a signal to the worker's process group or service. */
+    setsid();
+    sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     fcntl(read_end, F_SETFL, O_NONBLOCK);
     close(STDOUT_FILENO); /* its reader must not wait for this process */

@@ -136,7 +136,8 @@ post_filters(const struct worker *w, const char *start, const struct option_valu
     struct buf form = {0};
     struct str answer;
     buf_sayf(&form, "start=%s", start);
-    for (unsigned i = first_index; i < filters->count; i++) {
+    /* The last filter goes first, because a broker of 0.4.0 reads only one. */
+    for (unsigned i = filters->count; i-- > first_index;) {
         buf_sayf(&form, "&topic=");
         for (const char *c = filters->text[i]; *c != '\0'; c++)
             buf_sayf(&form, "%%%02X", (unsigned char)*c);

@@ -205,6 +205,9 @@ def test_the_command_reports_why_a_job_failed(broker):
     worker.signal(15)
     assert worker.end() == 0
     assert call(broker, "g/take", grace="soon").status == 400
+    for address in "x", "127.0.0.1:99999", "example.org:1", ":1":
+        assert call(broker, "g/take", wait=0, own_address=address).status == 400
+    assert call(broker, "g/take", wait=0, own_address="[::1]:1").status == 204
     assert broker.cli("work", "--group", "g", "--final-exit", "0", "--", "true").returncode == 2
 
 

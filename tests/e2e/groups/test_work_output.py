@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 import subprocess
 
 import pytest
@@ -17,7 +18,7 @@ def run_job(broker, script, stdout, stderr=subprocess.STDOUT):
     make(broker, attempts=1, retry="0s")
     broker.publish("t/a", "x")
     command = [BIN, "work", "--port", str(broker.port), "--group", "g", "--quiet", "--", "sh", "-c", script]
-    with subprocess.Popen(command, stdout=stdout, stderr=stderr, env=clean_env(None)) as worker:
+    with subprocess.Popen(command, stdout=stdout, stderr=stderr, env=clean_env(None), start_new_session=True) as worker:
         try:
             yield worker
         finally:
@@ -44,14 +45,15 @@ def test_the_reason_lacks_other_output(broker, streams):
         assert wait_reason(broker) == "exit code 1: no paper"
 
 
-def test_a_process_keeps_its_standard_error_after_the_worker_has_ended(broker, tmp_path):
+@pytest.mark.parametrize("ending, code", [(signal.SIGTERM, 0), (signal.SIGKILL, -9)])
+def test_a_process_keeps_its_standard_error_after_the_worker_has_ended(broker, tmp_path, ending, code):
     # Broken if SIGPIPE killed a process that a job had started, or if the worker left a process of its own behind.
     os.mkfifo(go := tmp_path / "go")
-    script = f"(read -r _ < {go}; echo late >&2; echo alive) &"
+    script = f"setsid sh -c 'read -r _ < {go}; echo late >&2; echo alive' &"
     with run_job(broker, script, subprocess.PIPE, subprocess.PIPE) as worker:
         with open(go, "w"):
-            worker.terminate()
-            assert worker.wait(30) == 0
+            os.killpg(worker.pid, ending)
+            assert worker.wait(30) == code
         assert worker.communicate(timeout=30) == (b"alive\n", b"late\n")
 
 

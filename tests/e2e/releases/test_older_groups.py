@@ -3,8 +3,9 @@
 import pytest
 
 from support import releases
+from support.client import Client
 from support.cluster import free_ports, wait_for
-from support.groups import call, make, take, wait_group
+from support.groups import call, make, show, take, wait_group
 from support.jetstream import needs_nats, serve
 
 
@@ -68,3 +69,16 @@ def test_brokers_on_jetstream_know_an_older_one(cluster):
     wait_for_members(new, 2)
     assert [call(new, path).status for path in requests] == [200] * len(requests)
     assert (upgraded.stop(), new.stop()) == (0, 0)
+
+
+@pytest.mark.ci
+def test_an_older_broker_makes_a_group_for_the_last_topic(cluster):
+    # Broken if the same command line served another topic than with 0.4.0, and failed after the broker's upgrade.
+    old = cluster.add(free_ports(1)[0], program=releases.build("08899128")).start()
+    worker = Client("work", "--port", str(old.port), "--group", "g", "--topic", "a", "--topic", "b", "--", "true")
+    try:
+        wait_group(old)
+        assert show(old)["topic"] == "b"
+    finally:
+        worker.signal(15)
+        worker.end()
