@@ -1,4 +1,5 @@
 // HTTP with failover. All calls of a client use the same broker, and the first call that sees it fail moves on.
+// The fetch of Node.js 18 may lose its signal in a garbage collection, so each wait also watches that signal itself.
 
 /** @import * as api from "./api.js" */
 import {describe, HearsayError, isTransient, refusal} from "./errors.js";
@@ -121,8 +122,8 @@ export class Brokers {
     const scope = new Scope(signal);
     scope.limit(PROBE_MS);
     try {
-      const response = await fetch(`${urls[index]}/readyz`, {signal: scope.signal});
-      await response.text(); // keeps the connection usable
+      const response = await scope.race(fetch(`${urls[index]}/readyz`, {signal: scope.signal}));
+      await scope.race(response.text()); // keeps the connection usable
       return response.status;
     } catch {
       return undefined;
@@ -169,8 +170,8 @@ export class Attempts {
       const headers = await this.#makeHeaders(scope);
       if (body) headers["Content-Type"] = type;
       const method = body ? "POST" : "GET";
-      const response = await fetch(urls[index] + path, {method, headers, body, signal: scope.signal});
-      if (!response.ok) throw await readRefusal(response);
+      const response = await scope.race(fetch(urls[index] + path, {method, headers, body, signal: scope.signal}));
+      if (!response.ok) throw await scope.race(readRefusal(response));
       failing.delete(urls[index]);
       if (response.body) yield* readLines(response.body, scope, silenceMs);
     } catch (/** @type {any} */ cause) {
@@ -242,9 +243,12 @@ async function* readLines(body, scope, silenceMs) {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let unfinished = "";
+  scope.signal.throwIfAborted();
+  scope.signal.addEventListener("abort", () => void reader.cancel().catch(() => {}));
   for (;;) {
     scope.limit(silenceMs);
     const {value, done} = await reader.read();
+    scope.signal.throwIfAborted(); // a cancelled body looks like a complete one
     scope.limit(Infinity); // a slow consumer is not the broker's fault
     const lines = (done ? "\n" : decoder.decode(value, {stream: true})).split("\n");
     lines[0] = unfinished + lines[0];

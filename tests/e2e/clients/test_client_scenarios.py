@@ -480,3 +480,22 @@ def test_javascript_refuses_what_it_would_garble(tmp_path_factory):
     """
     folder = client_packages.installed(tmp_path_factory)
     subprocess.run(["node", "--input-type=module", "-e", program], cwd=folder, check=True, timeout=60)
+
+
+@pytest.mark.ci
+def test_javascript_ends_a_call_although_fetch_ignores_its_signal(tmp_path_factory):
+    # Broken if a reader or a timeout hangs in Node.js 18, whose fetch loses the signal in a garbage collection.
+    program = """
+        import {ok, rejects} from "node:assert";
+        import {Client} from "hearsay-client";
+        const stop = new AbortController();
+        let isCancelled = false;
+        const silent = new ReadableStream({cancel: () => (isCancelled = true)});
+        const answer = async () => (setTimeout(() => stop.abort()), new Response(silent));
+        const reader = new Client("http://127.0.0.1", {fetch: answer}).follow("t", {signal: stop.signal});
+        ok((await reader.next()).done && isCancelled);
+        const stalled = new Client("http://127.0.0.1", {fetch: () => new Promise(() => {}), timeout: 50});
+        await rejects(stalled.publish("t", "x"), /no answer/);
+    """
+    folder = client_packages.installed(tmp_path_factory)
+    subprocess.run(["node", "--input-type=module", "-e", program], cwd=folder, check=True, timeout=60)
