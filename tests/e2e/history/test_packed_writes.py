@@ -10,6 +10,7 @@ import pytest
 
 from support.cluster import free_ports, hearsay, wait_for
 from support.disk import MiB, SmallDisk, runs_as_root
+from support.jetstream import needs_nats
 from support.line_protocol import OLD, select, start, write
 from support.mixed_cluster import Versioned
 from support.releases import build
@@ -115,7 +116,12 @@ def test_uncounted_writes_obey_rights_and_deletions(cluster):
     "text, is_refused, words",
     [
         ("readings = 0\n" + SETTING, True, "needs the option readings"),
-        ("readings = 0\nengine = jetstream\nnats = nats://127.0.0.1:1\n" + SETTING, True, "needs the engine embedded"),
+        pytest.param(
+            "readings = 0\nengine = jetstream\nnats = nats://127.0.0.1:1\n" + SETTING,
+            True,
+            "needs the engine embedded",
+            marks=needs_nats,
+        ),
         ('[topic "#"]\nmessages = no\n', True, "needs a filter such as"),
         (SETTING + "statistics = no\n", True, "needs statistics"),
         (SETTING + "store = no\n", True, "needs statistics"),
