@@ -114,11 +114,12 @@ def test_an_expression_that_fails_holds_up_no_other_message(cluster):
 @pytest.mark.parametrize("options, syncs_per_request", [((), 1), (("wait = 700ms",), 2)])
 def test_readings_with_qos_0_cost_few_syncs(cluster, options, syncs_per_request):
     endpoint = Endpoint(cluster)
-    broker = start(cluster, hook("h", endpoint.url, *options))
+    broker = start(cluster, "sync-interval = 10m\n", hook("h", endpoint.url, *options))
     with MqttClient(broker, None, "sensor").connect() as sensor:
-        for _ in range(35):  # A quiet broker has saved 30 commits.
+        for _ in range(35):  # A quiet broker has saved 30 commits, and spends one only while its store is idle.
+            broker.publish("other", "on disk")
             sensor.publish("other", "warm-up")
-            pause(0.02)
+            sensor.ping()
         sensor.publish("t/x", "first")
         wait_for(lambda: reports(broker)["h"]["sent"] == 1 and reports(broker)["h"]["backlog"] == 0, what="the first request")
         broker.publish("other", "on disk")  # So is the hook's progress, whose sync must not count below.
