@@ -95,19 +95,13 @@ field_types_forget(struct statistics *st)
 
 /* ---- searching a week ---- */
 
-static bool
-is_field_of_note(const void *note, struct str field)
-{
-    return str_eq(((const struct field_kinds *)note)->field, field);
-}
-
 /* Returns the types that the topic's field has in these days, but stops at one of `enough`.  Bare
  * rows stand for all of the note's types of numbers. */
 static unsigned
 search_topic(struct statistics *st, const struct kept_topic *t, const struct field_kinds *k,
              struct span days, unsigned enough)
 {
-    struct scan scan  = {.times = days, .fields = {is_field_of_note, k}};
+    struct scan scan  = kinds_begin_scan(k, days);
     unsigned    types = 0;
     while (!(types & enough) && scan_next(st, t, &scan))
         for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;

@@ -211,10 +211,17 @@ struct families {
 
 enum repair_phase { REPAIR_NONE, REPAIR_DROP_STEPS, REPAIR_DROP_HOURS, REPAIR_BLOCKS };
 
+/* The progress of kinds_check_words() in one topic. */
+struct word_check {
+    uint32_t confirmed_count; /* the notes for which it has found a word */
+    int64_t  searched_ms;     /* of the next note's days, from their beginning */
+};
+
 struct repair {
     enum repair_phase phase;
     int64_t           key;   /* the next step or day */
     int64_t           topic; /* the id of the next one, or 0 for the first */
+    struct word_check words;
 };
 
 /* These numbers are in the file.  A block that is more than half full is not merged again. */

@@ -23,6 +23,18 @@ kinds_find(const struct statistics *st, const struct kept_topic *t, struct str f
     return t->kinds ? map_find(&st->kinds, hash_note(t, field), has_field, &field) : NULL;
 }
 
+static bool
+is_field_of_note(const void *note, struct str field)
+{
+    return has_field(note, &field);
+}
+
+struct scan
+kinds_begin_scan(const struct field_kinds *k, struct span times)
+{
+    return (struct scan){.times = times, .fields = {is_field_of_note, k}};
+}
+
 static struct field_kinds *
 add_note(struct statistics *st, struct kept_topic *t, struct str field)
 {
@@ -75,6 +87,14 @@ kinds_admit(struct statistics *st, struct kept_topic *t, struct str field)
     return k;
 }
 
+static void
+save_note(struct statistics *st, const struct kept_topic *t, const struct field_kinds *k)
+{
+    sqlite3_stmt *q = BIND(st, KINDS_PUT, t->messages.id, k->kinds, k->days.from, k->days.until);
+    keeper_bind_text(q, 5, k->field);
+    keeper_change(st, q);
+}
+
 void
 kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
            struct kept_series *const *series)
@@ -96,11 +116,48 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
         k->kinds |= kinds;
         k->days = span_hull(k->days, span_around(s->ms, DAY_MS));
         field_types_note(st, t, r, s->ms);
-        sqlite3_stmt *q =
-            BIND(st, KINDS_PUT, t->messages.id, k->kinds, k->days.from, k->days.until);
-        keeper_bind_text(q, 5, k->field);
-        keeper_change(st, q);
+        save_note(st, t, k);
     }
+}
+
+/* Searches the first day of `days` that has samples, and removes the searched days from `days`. */
+static bool
+search_day_for_word(struct statistics *st, const struct kept_topic *t, const struct field_kinds *k,
+                    struct span *days)
+{
+    struct scan scan     = kinds_begin_scan(k, *days);
+    bool        has_word = false;
+    while (!has_word && scan_next(st, t, &scan)) {
+        const struct sample *first = scan.samples.at;
+        scan.times.until           = span_around(first->ms, DAY_MS).until;
+        for (const struct sample *s = first; s < first + scan.samples.count; s++)
+            has_word |= s->count > 0 && reading_is_word(s->reading);
+    }
+    days->from = scan.times.until;
+    scan_fini(&scan);
+    return has_word;
+}
+
+bool
+kinds_check_words(struct statistics *st, const struct kept_topic *t, struct word_check *check)
+{
+    uint32_t index = 0;
+    KINDS_EACH (k, t) {
+        if (!(k->kinds & KIND_WORD) || index++ < check->confirmed_count)
+            continue;
+        struct span rest   = {k->days.from + check->searched_ms, k->days.until};
+        check->searched_ms = 0;
+        if (search_day_for_word(st, t, k, &rest)) {
+            check->confirmed_count++;
+        } else if (span_is_empty(rest)) {
+            k->kinds &= ~(unsigned)KIND_WORD;
+            save_note(st, t, k);
+        } else {
+            check->searched_ms = rest.from - k->days.from;
+        }
+        return true;
+    }
+    return false;
 }
 
 static void

@@ -3,7 +3,8 @@
  * Rows have only doubles, and a field with only texts has no series.  Without these notes, a query
  * for the last text of a field would have to decode all blocks of all topics.  Topics below
  * $influx have a note for each field, since InfluxQL shows their types.  Others have notes only for
- * their texts.  A note may name kinds and days whose readings have since been deleted. */
+ * their texts.  A note may name kinds and days whose readings have since been deleted.
+ * Only KIND_WORD is checked after a deletion, because it changes how InfluxQL shows 0 and 1. */
 #ifndef STORE_STATISTICS_KINDS_H
 #define STORE_STATISTICS_KINDS_H
 
@@ -32,6 +33,11 @@ void kinds_note(struct statistics *st, struct kept_topic *t, const struct sample
 /* Returns NULL if the field has no note. */
 struct field_kinds *kinds_find(const struct statistics *st, const struct kept_topic *t,
                                struct str field);
+/* Returns a scan that reads only the note's field.  The note has to outlive it. */
+struct scan kinds_begin_scan(const struct field_kinds *k, struct span times);
+/* Takes KIND_WORD from the notes whose fields have no word left.  Each call searches one day.  Zero
+ * `check`, and repeat the call until it returns false; no reading may be added meanwhile. */
+bool kinds_check_words(struct statistics *st, const struct kept_topic *t, struct word_check *check);
 /* Removes the notes of the fields that have neither a series nor blocks. */
 void kinds_prune(struct statistics *st, struct kept_topic *t);
 /* Frees the topic's notes, and leaves the file alone. */

@@ -20,6 +20,7 @@
 #include "core/types/types_text.h"
 #include "history/store/field_types.h"
 #include "history/store/footprint.h"
+#include "history/store/kinds.h"
 
 enum { DROP_WORK = 20000 }; /* statements in one call, or a hundred times as many comparisons */
 enum { DAYS_AT_ONCE = 8 };  /* of one topic's blocks */
@@ -425,10 +426,12 @@ repair_blocks(struct statistics *st)
     struct kept_topic *t =
         st->repair.topic ? catalog_topic_by_id(st, st->repair.topic) : st->first_topic;
     for (int work = 0; t && work < DAYS_AT_ONCE;)
-        if (repair_next_day(st, t))
+        if (repair_next_day(st, t) ||
+            (repair_is_due(t, SPAN_ALL) && kinds_check_words(st, t, &st->repair.words)))
             work++;
         else if ((t = t->next))
-            st->repair = (struct repair){REPAIR_BLOCKS, -FAR_MS / DAY_MS, t->messages.id};
+            st->repair = (struct repair){
+                .phase = REPAIR_BLOCKS, .key = -FAR_MS / DAY_MS, .topic = t->messages.id};
     return !t;
 }
 

@@ -338,6 +338,23 @@ def test_a_field_of_words_stays_one_of_words(cluster: Cluster) -> None:
         assert values(http, "SELECT sum(value) FROM (SELECT value FROM hvac)") == [1]
 
 
+def test_a_field_has_numbers_again_once_its_last_word_is_deleted(cluster: Cluster) -> None:
+    [broker] = cluster.make(1, args=READINGS)
+    old = {START: 'watts="n/a",mode="heat"', START + 86400: 'watts="unknown"', START + 9 * 86400: 'watts="n/a"'}
+    import_text(broker, "".join(f"mqtt_consumer,topic=plug {old[second]} {second * 10**9}\n" for second in old))
+    broker.publish("plug", '{"watts":0,"mode":"off"}')
+    stray = broker.publish("plug", '{"watts":"error"}')["id"]
+    oldest, later = (
+        ["--readings", "--topic", "plug", "--field", "watts", "--since", f"{second}000", "--until", f"{second}001"]
+        for second in (START, START + 9 * 86400)
+    )
+    for choice, watts in (oldest, "off"), (["--id", stray], "off"), (later, 0):
+        assert broker.cli("delete", "--yes", *choice).returncode == 0
+        settle(broker)
+        with Http(broker.restart().port) as http:
+            assert rows(http, "SELECT watts, mode FROM plug WHERE time > now() - 1h")[0][1:] == [watts, "off"]
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("args", [[], READINGS], ids=["log", "readings"])
 def test_a_star_stands_for_a_thousand_fields(cluster: Cluster, args: list[str]) -> None:
