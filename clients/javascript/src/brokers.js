@@ -199,6 +199,11 @@ export class Attempts {
     if (this.brokers.login === this.#login) this.brokers.login = undefined;
   }
 
+  /** Moves the client on from the broker of the last attempt, unless another call has done so. */
+  leaveBroker() {
+    if (this.brokers.index === this.#index) this.brokers.index = (this.#index + 1) % this.brokers.urls.length;
+  }
+
   /** Prepares the next attempt, or throws if there should be none. @param {unknown} error */
   async recover(error) {
     const {urls, failing, canRenewLogin, report} = this.brokers;
@@ -215,7 +220,7 @@ export class Attempts {
     } else {
       throw error;
     }
-    if (this.brokers.index === this.#index) this.brokers.index = (this.#index + 1) % urls.length;
+    this.leaveBroker();
 
     const problem = `${url}: ${error.message}`;
     const rounds = Math.floor(this.#failures++ / urls.length);

@@ -39,9 +39,12 @@ export class Publisher {
         }
       }
     } catch (error) {
-      this.#after = undefined; // the broker may have refused this very cursor
-      if (error instanceof HearsayError)
+      if (error instanceof HearsayError) {
+        this.#after = undefined; // the broker may have refused this very cursor
         error.unconfirmed = entries.filter(entry => !entry.receipt).map(({draft, key}) => ({...draft, key}));
+      } else if (signal?.aborted) {
+        attempts.leaveBroker(); // the caller's timeout may end each attempt before the client notices a stall
+      }
       throw error;
     }
     return entries.map(entry => /** @type {api.Receipt} */ (entry.receipt));

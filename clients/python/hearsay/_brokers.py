@@ -187,6 +187,11 @@ class Attempts:
                     yield line
         brokers.failing.discard(url)
 
+    def leave_broker(self) -> None:
+        """Moves the client on from the broker of the last attempt, unless another call has done so."""
+        if self._brokers.index == self._index:
+            self._brokers.index = (self._index + 1) % len(self._brokers.urls)
+
     async def recover(self, error: HearsayError) -> None:
         """Prepares the next attempt, or raises an error if there should be none."""
         brokers = self._brokers
@@ -203,8 +208,7 @@ class Attempts:
             self._refused_logins = 0
         else:
             raise error
-        if brokers.index == self._index:
-            brokers.index = (self._index + 1) % count
+        self.leave_broker()
 
         rounds = min(self._failures // count, 10)
         pause_s = min(PAUSE_S_MIN * 2**rounds, PAUSE_S_MAX) * random.uniform(0.5, 1)

@@ -1,5 +1,6 @@
 """Publishes messages as lines of POST /topics, and repeats the lines that have no receipt."""
 
+import asyncio
 import secrets
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -61,6 +62,9 @@ class Publisher:
         except HearsayError as error:
             self._after = None  # the broker may have refused this very cursor
             error.unconfirmed = [replace(entry.draft, key=entry.key) for entry in entries if not entry.receipt]
+            raise
+        except asyncio.CancelledError:
+            attempts.leave_broker()  # the caller's timeout may end each attempt before the client notices a stall
             raise
         return [entry.receipt for entry in entries if entry.receipt]
 

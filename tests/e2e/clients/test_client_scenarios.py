@@ -6,6 +6,7 @@ import contextlib
 import hmac
 import json
 import shutil
+import socket
 import subprocess
 import threading
 import time
@@ -466,6 +467,39 @@ def test_a_reply_that_cannot_be_published(cluster, connect):
     for c in clients:
         c.serve(c.form, lambda request: "x" * 5000)
     assert_refused((c.request(c.form, "") for c in clients), "request_failed", "max-message")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("language", ["javascript", "python"])
+def test_a_cancelled_publish_leaves_a_broker_that_hangs(cluster, tmp_path_factory, language):
+    # Broken if a program whose own timeout is shorter than the client's never reaches the healthy broker.
+    javascript = """
+        import {rejects} from "node:assert";
+        import {Client} from "hearsay-client";
+        const client = new Client(process.argv.slice(1), {onError: () => process.exit(1)});
+        await rejects(client.publish("t", "cancelled", {signal: AbortSignal.timeout(200)}), {name: "TimeoutError"});
+        await client.publish("t", "stored");
+    """
+    python = """if True:
+        import asyncio, contextlib, hearsay, sys
+        async def main():
+            async with hearsay.AsyncClient(sys.argv[1:]) as client:
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(client.publish("t", "cancelled"), 0.2)
+                await client.publish("t", "stored")
+        asyncio.run(main())
+    """
+    program = {
+        "javascript": ["node", "--input-type=module", "-e", javascript],
+        "python": [client_packages.PYTHON, "-c", python],
+    }
+    [healthy], folder = cluster.make(1), client_packages.installed(tmp_path_factory)
+    with socket.create_server(("127.0.0.1", 0)) as hanging:
+        urls = [f"http://127.0.0.1:{hanging.getsockname()[1]}", healthy.url()]
+        env = client_packages.environment(folder)
+        done = subprocess.run([*program[language], *urls], cwd=folder, env=env, capture_output=True, timeout=60)
+    assert done.returncode == 0 and b"retrying" not in done.stderr, done
+    assert stored(healthy, "t") == ["stored"]
 
 
 @pytest.mark.ci
