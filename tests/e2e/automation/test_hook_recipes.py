@@ -10,6 +10,7 @@ import pytest
 
 from support.bridges import reports
 from support.cluster import JETSTREAM, Http, pause, wait_for
+from support.deferred import use_up_commits
 from support.endpoint import Endpoint
 from support.hooks import hook, recipe, send_test, start, write
 from support.ntfy import NTFY, notifications, start_ntfy
@@ -114,12 +115,8 @@ def test_an_expression_that_fails_holds_up_no_other_message(cluster):
 @pytest.mark.parametrize("options, syncs_per_request", [((), 1), (("wait = 700ms",), 2)])
 def test_readings_with_qos_0_cost_few_syncs(cluster, options, syncs_per_request):
     endpoint = Endpoint(cluster)
-    broker = start(cluster, "sync-interval = 10m\n", hook("h", endpoint.url, *options))
+    broker = use_up_commits(start(cluster, "sync-interval = 10m\n", hook("h", endpoint.url, *options)))
     with MqttClient(broker, None, "sensor").connect() as sensor:
-        for _ in range(35):  # A quiet broker has saved 30 commits, and spends one only while its store is idle.
-            broker.publish("other", "on disk")
-            sensor.publish("other", "warm-up")
-            sensor.ping()
         sensor.publish("t/x", "first")
         wait_for(lambda: reports(broker)["h"]["sent"] == 1 and reports(broker)["h"]["backlog"] == 0, what="the first request")
         broker.publish("other", "on disk")  # So is the hook's progress, whose sync must not count below.
