@@ -209,8 +209,10 @@ catalog_load(struct statistics *st)
         st->block_bytes += t->block_bytes = time_max(
             0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / 2 / STATISTICS_SERIES_MAX));
     }
-    if (!st->is_damaged) /* copying the blocks makes the notes again */
-        kinds_load(st);
+    if (st->is_damaged) /* copying the blocks makes the notes and the ends again */
+        return;
+    kinds_load(st);
+    rows_load_ends(st);
 }
 
 /* ---- in the file ---- */

@@ -541,7 +541,8 @@ keeper_commit(struct statistics *st)
         execute(st, text);
     }
     keeper_measure(st);
-    forecast_update(st);
+    if (st->repair.phase == REPAIR_NONE) /* a repair adds nothing, and ends with a commit */
+        forecast_update(st);
     execute(st, "COMMIT; BEGIN");
     if (st->error != ERR_OK)
         return;

@@ -86,6 +86,7 @@ struct kept_series {
     struct cached_row   row[ROW_TABLES];
     uint64_t            message_serial; /* of the last message that had the field */
     bool                is_listed;      /* in `dirty` */
+    bool                may_have_ends;  /* false saves a deletion two statements for each series */
     uint32_t            fold_index;     /* while its rows are derived */
     uint64_t page_serial, page_number;  /* the last page that has named it, and its number there */
 };
@@ -498,8 +499,9 @@ void rows_drop(struct statistics *st, enum row_table table, const struct kept_se
 /* Completes *f, which has its `values`, from FIGURES_GET.  Returns false if the row has no valid
  * figures. */
 bool rows_read_figures(sqlite3_stmt *q, struct span hour, struct figures *f);
-/* These two change statistics_ends. */
-void rows_add_end(struct statistics *st, const struct kept_series *s, int64_t ms);
+/* These three are for statistics_ends.  Call the first when the catalog has been loaded. */
+void rows_load_ends(struct statistics *st);
+void rows_add_end(struct statistics *st, struct kept_series *s, int64_t ms);
 void rows_drop_ends(struct statistics *st, const struct kept_series *s, struct span times);
 /* Adds a reading to its rows.  The time must not be before kept_from_ms. */
 void rows_add(struct statistics *st, struct kept_series *s, int64_t ms, double value);

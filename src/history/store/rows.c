@@ -208,16 +208,29 @@ rows_read_figures(sqlite3_stmt *q, struct span hour, struct figures *f)
 }
 
 void
-rows_add_end(struct statistics *st, const struct kept_series *s, int64_t ms)
+rows_load_ends(struct statistics *st)
 {
+    for (int64_t id = 0, next; (next = keeper_number(st, BIND(st, ENDS_NEXT, id), 0)) > id;
+         id         = next) {
+        struct kept_series *s = catalog_by_id(st, next);
+        if (s)
+            s->may_have_ends = true;
+    }
+}
+
+void
+rows_add_end(struct statistics *st, struct kept_series *s, int64_t ms)
+{
+    s->may_have_ends = true;
     keeper_change(st, BIND(st, END_ADD, s->id, time_index(ms, HOUR_MS), ms));
 }
 
 void
 rows_drop_ends(struct statistics *st, const struct kept_series *s, struct span times)
 {
-    keeper_change(st, BIND(st, ENDS_DROP, s->id, time_index(times.from, HOUR_MS),
-                           time_index(times.until, HOUR_MS), times.from, times.until));
+    if (s->may_have_ends)
+        keeper_change(st, BIND(st, ENDS_DROP, s->id, time_index(times.from, HOUR_MS),
+                               time_index(times.until, HOUR_MS), times.from, times.until));
 }
 
 void

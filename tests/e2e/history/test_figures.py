@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from support import house
+from support import charts, house
 from support.browser_page import Page, save_table
 from support.charts import DAY, HOUR, ON, import_text, iso, midnight, points, publish, series, settle
 from support.cluster import Cluster, free_ports, wait_for
@@ -18,6 +18,18 @@ START = midnight(3)
 
 def hours(first: int, count: int) -> str:
     return f"since={iso(START + first * HOUR)}&until={iso(START + (first + count) * HOUR)}&step=1h"
+
+
+def test_a_deletion_removes_the_ends_of_values_also_after_a_restart(cluster: Cluster) -> None:
+    """Broken if a deleted "unavailable" goes on ending a value."""
+    [broker] = cluster.make(1, args=ON)
+    publish(broker, [(topic, body, START + i * HOUR) for topic in "abc" for i, body in enumerate(["7", "unavailable"])])
+    for topic, left in ("b", 2), ("c", 1), ("a", 0):
+        settle(broker)
+        assert broker.cli("delete", "--yes", "--topic", topic).returncode == 0
+        settle(broker)
+        assert charts.query(charts.path_of(broker), "SELECT count(*) FROM statistics_ends") == [(left,)]
+        broker.restart()
 
 
 def test_every_form_has_the_figures(cluster: Cluster) -> None:
