@@ -35,6 +35,8 @@ static struct block_sum
 sum_blocks(struct statistics *st, const struct kept_topic *t, int64_t day, int64_t head_bytes)
 {
     struct block_sum sum = {0};
+    if (t->block_bytes <= 0 || !span_has(series_days(&t->messages), day * DAY_MS))
+        return sum;
     for (sqlite3_stmt *q = BIND(st, BLOCKS_SUM, day, t->messages.id, head_bytes, STAGE_FULL);
          keeper_next(st, q);)
         sum = (struct block_sum){fmax(0, sqlite3_column_double(q, 0)),
@@ -212,35 +214,53 @@ count_growing_days(const struct statistics *st, int64_t from_ms, int64_t keep_ms
     return fmax(0, fmin(days, (double)(from_ms + keep_ms - st->state.aged_ms) / DAY_MS));
 }
 
-/* Sets the usage of all owners to that after these days, and returns its sum.  Blocks and hours go
- * a day at a time, so they last up to a day longer than their duration. */
+static int64_t
+find_readings_ms(const struct statistics *st, const struct kept_topic *t)
+{
+    return time_min(lower_limit(st->state.keep_ms, t->rule.keep_ms),
+                    lower_limit(st->state.readings_ms, t->rule.readings_ms));
+}
+
+/* Returns the bytes that the topic adds in these days.  Blocks and hours go a day at a time, so
+ * they last up to a day longer than their duration. */
 static double
-project_usage(struct statistics *st, double days)
+project_growth(struct statistics *st, const struct kept_topic *t, double days)
+{
+    int64_t keep_ms = lower_limit(st->state.keep_ms, t->rule.keep_ms);
+    int64_t from_ms = time_max(series_days(&t->messages).from, st->state.kept_from_ms);
+    double  growth  = t->day_bytes[HOURS] * count_growing_days(st, from_ms, keep_ms + DAY_MS, days);
+    growth +=
+        t->day_bytes[STEPS] * count_growing_days(st, time_max(from_ms, topic_steps_from(st, t)),
+                                                 time_min(keep_ms + DAY_MS, STEPS_KEPT_MS), days);
+    if (t->day_block_bytes > 0)
+        growth += round_to_pages(t->day_block_bytes) *
+                  fmax(0, fmin(days, (double)find_readings_ms(st, t) / DAY_MS + 1 -
+                                         (double)t->block_bytes / t->day_block_bytes));
+    return growth;
+}
+
+/* Returns the size of the file after these days. */
+static double
+project_file_bytes(struct statistics *st, double days)
 {
     double total = (double)st->file_bytes;
+    TOPICS_EACH (t, st)
+        total += project_growth(st, t, days);
+    return total;
+}
+
+/* Sets the usage of all owners to that after these days. */
+static void
+project_usage(struct statistics *st, double days)
+{
     room_sum_usage(st);
     TOPICS_EACH (t, st) {
-        struct usage *u       = &t->owner->usage;
-        int64_t       keep_ms = lower_limit(st->state.keep_ms, t->rule.keep_ms);
-        int64_t       readings_ms =
-            time_min(keep_ms, lower_limit(st->state.readings_ms, t->rule.readings_ms));
-        int64_t from_ms = time_max(series_days(&t->messages).from, st->state.kept_from_ms);
-        double  growth =
-            t->day_bytes[HOURS] * count_growing_days(st, from_ms, keep_ms + DAY_MS, days);
-        growth += t->day_bytes[STEPS] *
-                  count_growing_days(st, time_max(from_ms, topic_steps_from(st, t)),
-                                     time_min(keep_ms + DAY_MS, STEPS_KEPT_MS), days);
-        if (t->day_block_bytes > 0)
-            growth += round_to_pages(t->day_block_bytes) *
-                      fmax(0, fmin(days, (double)readings_ms / DAY_MS + 1 -
-                                             (double)t->block_bytes / t->day_block_bytes));
-        u->bytes += growth;
-        total += growth;
-        u->readings_ms     = time_max(u->readings_ms, readings_ms);
+        struct usage *u = &t->owner->usage;
+        u->bytes += days > 0 ? project_growth(st, t, days) : 0;
+        u->readings_ms     = time_max(u->readings_ms, find_readings_ms(st, t));
         u->day_block_bytes = fmax(u->day_block_bytes, t->day_block_bytes);
         u->day_hour_bytes += t->day_bytes[HOURS];
     }
-    return total;
 }
 
 /* An owner is full if it exceeds its share even without its blocks and old steps.  Hours go a day
@@ -248,7 +268,7 @@ project_usage(struct statistics *st, double days)
 static void
 find_full_owners(struct statistics *st, double room)
 {
-    (void)project_usage(st, 0);
+    project_usage(st, 0);
     room_divide(st, room);
     OWNERS_EACH (o, st) {
         const struct usage *u      = &o->usage;
@@ -320,14 +340,14 @@ predict(struct statistics *st)
     f->days      = f->room == ROOM_NONE ? 0 : (uint64_t)(longest_ms / DAY_MS);
     f->topics[0] = '\0';
     double low = 0, high = (double)st->file_bytes > room ? 0 : (double)longest_ms / DAY_MS;
-    for (bool fills = project_usage(st, high) > room; fills && high - low > (1 + low) / 64;) {
+    for (bool fills = project_file_bytes(st, high) > room; fills && high - low > (1 + low) / 64;) {
         double middle = (low + high) / 2;
-        if (project_usage(st, middle) > room)
+        if (project_file_bytes(st, middle) > room)
             high = middle;
         else
             low = middle;
     }
-    (void)project_usage(st, high);
+    project_usage(st, high);
     room_divide(st, room);
     OWNERS_EACH (o, st)
         if (o->usage.largest && (o->has_no_room || o->usage.bytes > o->usage.allowed_bytes))
