@@ -5,6 +5,8 @@
  * to pay (room.c).  The forecast is the number of days for which this owner then has readings. */
 #include "history/store/keeper.h"
 
+#include "base/mem.h"
+
 #include <math.h>
 #include <stdio.h>
 
@@ -207,11 +209,16 @@ round_to_pages(double bytes)
 
 /* ---- the future ---- */
 
+/* Each table of rows, and then the blocks, grow at a daily rate for a number of days. */
+struct growth {
+    double day_bytes[ROW_TABLES + 1], days[ROW_TABLES + 1];
+};
+
 /* Returns on how many of the coming days data grow that begin at `from_ms` and last `keep_ms`. */
 static double
-count_growing_days(const struct statistics *st, int64_t from_ms, int64_t keep_ms, double days)
+count_growing_days(const struct statistics *st, int64_t from_ms, int64_t keep_ms)
 {
-    return fmax(0, fmin(days, (double)(from_ms + keep_ms - st->state.aged_ms) / DAY_MS));
+    return (double)time_max(0, from_ms + keep_ms - st->state.aged_ms) / DAY_MS;
 }
 
 static int64_t
@@ -221,32 +228,56 @@ find_readings_ms(const struct statistics *st, const struct kept_topic *t)
                     lower_limit(st->state.readings_ms, t->rule.readings_ms));
 }
 
-/* Returns the bytes that the topic adds in these days.  Blocks and hours go a day at a time, so
- * they last up to a day longer than their duration. */
-static double
-project_growth(struct statistics *st, const struct kept_topic *t, double days)
+/* Blocks and hours go a day at a time, so they last up to a day longer than their duration. */
+static struct growth
+find_growth(const struct statistics *st, const struct kept_topic *t)
 {
-    int64_t keep_ms = lower_limit(st->state.keep_ms, t->rule.keep_ms);
-    int64_t from_ms = time_max(series_days(&t->messages).from, st->state.kept_from_ms);
-    double  growth  = t->day_bytes[HOURS] * count_growing_days(st, from_ms, keep_ms + DAY_MS, days);
-    growth +=
-        t->day_bytes[STEPS] * count_growing_days(st, time_max(from_ms, topic_steps_from(st, t)),
-                                                 time_min(keep_ms + DAY_MS, STEPS_KEPT_MS), days);
-    if (t->day_block_bytes > 0)
-        growth += round_to_pages(t->day_block_bytes) *
-                  fmax(0, fmin(days, (double)find_readings_ms(st, t) / DAY_MS + 1 -
-                                         (double)t->block_bytes / t->day_block_bytes));
-    return growth;
+    int64_t       keep_ms = lower_limit(st->state.keep_ms, t->rule.keep_ms) + DAY_MS;
+    int64_t       from_ms = time_max(series_days(&t->messages).from, st->state.kept_from_ms);
+    struct growth g = {.day_bytes = {[STEPS] = t->day_bytes[STEPS], [HOURS] = t->day_bytes[HOURS]}};
+    g.days[HOURS]   = count_growing_days(st, from_ms, keep_ms);
+    g.days[STEPS]   = count_growing_days(st, time_max(from_ms, topic_steps_from(st, t)),
+                                         time_min(keep_ms, STEPS_KEPT_MS));
+    if (t->day_block_bytes > 0) {
+        g.day_bytes[ROW_TABLES] = round_to_pages(t->day_block_bytes);
+        g.days[ROW_TABLES]      = fmax(0, (double)find_readings_ms(st, t) / DAY_MS + 1 -
+                                              (double)t->block_bytes / t->day_block_bytes);
+    }
+    return g;
 }
 
-/* Returns the size of the file after these days. */
+/* Returns the bytes that `count` topics add in these days. */
 static double
-project_file_bytes(struct statistics *st, double days)
+sum_growth(const struct growth *topics, size_t count, double days)
 {
-    double total = (double)st->file_bytes;
+    double bytes = 0;
+    for (const struct growth *g = topics; g < topics + count; g++)
+        for (int i = 0; i <= ROW_TABLES; i++)
+            bytes += g->day_bytes[i] * (days < g->days[i] ? days : g->days[i]);
+    return bytes;
+}
+
+/* Lowers *high to just after the day on which the file has grown by `free_bytes`, and returns a day
+ * just before that.  Returns 0 if it grows less.  The search works on an array, because each walk
+ * through thousands of topics would miss the processor's cache. */
+static double
+find_last_free_day(const struct statistics *st, double free_bytes, double *high)
+{
+    struct growth *topics = mem_new((st->topics.count + 1) * sizeof *topics);
+    size_t         count  = 0;
+    double         low    = 0;
     TOPICS_EACH (t, st)
-        total += project_growth(st, t, days);
-    return total;
+        topics[count++] = find_growth(st, t);
+    for (bool fills = sum_growth(topics, count, *high) > free_bytes;
+         fills && *high - low > (1 + low) / 64;) {
+        double middle = (low + *high) / 2;
+        if (sum_growth(topics, count, middle) > free_bytes)
+            *high = middle;
+        else
+            low = middle;
+    }
+    mem_free(topics);
+    return low;
 }
 
 /* Sets the usage of all owners to that after these days. */
@@ -255,8 +286,9 @@ project_usage(struct statistics *st, double days)
 {
     room_sum_usage(st);
     TOPICS_EACH (t, st) {
-        struct usage *u = &t->owner->usage;
-        u->bytes += days > 0 ? project_growth(st, t, days) : 0;
+        struct usage       *u = &t->owner->usage;
+        const struct growth g = find_growth(st, t);
+        u->bytes += sum_growth(&g, 1, days);
         u->readings_ms     = time_max(u->readings_ms, find_readings_ms(st, t));
         u->day_block_bytes = fmax(u->day_block_bytes, t->day_block_bytes);
         u->day_hour_bytes += t->day_bytes[HOURS];
@@ -339,14 +371,8 @@ predict(struct statistics *st)
     f->room      = forecast_has_no_room(st, NULL) ? ROOM_NONE : ROOM_ENOUGH;
     f->days      = f->room == ROOM_NONE ? 0 : (uint64_t)(longest_ms / DAY_MS);
     f->topics[0] = '\0';
-    double low = 0, high = (double)st->file_bytes > room ? 0 : (double)longest_ms / DAY_MS;
-    for (bool fills = project_file_bytes(st, high) > room; fills && high - low > (1 + low) / 64;) {
-        double middle = (low + high) / 2;
-        if (project_file_bytes(st, middle) > room)
-            high = middle;
-        else
-            low = middle;
-    }
+    double high  = (double)st->file_bytes > room ? 0 : (double)longest_ms / DAY_MS;
+    double low   = find_last_free_day(st, room - (double)st->file_bytes, &high);
     project_usage(st, high);
     room_divide(st, room);
     OWNERS_EACH (o, st)
