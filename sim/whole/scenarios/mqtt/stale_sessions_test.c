@@ -458,4 +458,31 @@ SCENARIO(a_replica_from_a_copied_disk_revives_no_session)
     receives(lamp, "CONNACK present=0");
 }
 
+/* A hands the session over before it has stored the end.  The client would be told that its session
+ * is present, although the end has removed the subscriptions. */
+static void
+check_that_handover_revives_nothing(uint32_t ending_broker)
+{
+    start_cluster(3);
+    disconnects(lamp_at(A, 3600));
+    world_run_for(2000);
+    net_isolate(1 << A);
+    ends_session_at(ending_broker);
+    world_run_for(10000);
+    disk_set_slow(A, 300, 0);
+    net_heal_all();
+    expect_within(10000, read_metric(B, "links_open") == 2);
+    receives(dials(B, "client=lamp expiry=3600"), "CONNACK present=0");
+}
+
+SCENARIO(a_handover_revives_no_session_that_has_ended_here)
+{
+    check_that_handover_revives_nothing(B);
+}
+
+SCENARIO(a_handover_revives_no_session_that_a_third_broker_has_ended)
+{
+    check_that_handover_revives_nothing(C);
+}
+
 SCENARIOS_MAIN

@@ -287,19 +287,24 @@ mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
 }
 
 void
+mqtt_records_remember_end(struct mqtt_server *mqtt, uint64_t id)
+{
+    /* Halved, because the id of a will is always odd. */
+    mqtt->records->ended_id[id / 2 % RECENT_ENDS] = id;
+}
+
+bool
+mqtt_records_has_ended(const struct mqtt_server *mqtt, uint64_t id)
+{
+    return id != 0 && mqtt->records->ended_id[id / 2 % RECENT_ENDS] == id;
+}
+
+void
 mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
 {
     struct mqtt_records *p                       = mqtt->records;
     p->end_is_recent_until[client % RECENT_ENDS] = mono_after(server_now(mqtt->server), RECENT_MS);
-    /* Halved, because the id of a will is always odd. */
-    p->ended_id[id / 2 % RECENT_ENDS] = id;
-}
-
-bool
-mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key)
-{
-    uint64_t id = mqtt_key_id(key);
-    return id != 0 && mqtt->records->ended_id[id / 2 % RECENT_ENDS] == id;
+    mqtt_records_remember_end(mqtt, id);
 }
 
 bool

@@ -126,14 +126,15 @@ void mqtt_records_delete(struct mqtt_server *mqtt, struct str key);
 /* Publishes all scheduled deletions at once, regardless of the rate limit and of older releases.
  * Returns false if the log did not take all of them; the rest stay scheduled. */
 bool mqtt_records_flush_deletions(struct mqtt_server *mqtt);
-/* Remembers that the record of a session or will is being deleted, for
- * mqtt_records_is_being_deleted() and mqtt_records_has_recent_deletion().  `client` and `id` are
- * the CLIENT and the ID in that record's key.  The function itself deletes nothing. */
+/* Remembers that the session or will with this ID has ended, here or at another broker. */
+void mqtt_records_remember_end(struct mqtt_server *mqtt, uint64_t id);
+/* Has that end been remembered?  A read may still find the record until the deletion is on disk.
+ * An ID is remembered until a later one displaces it from its table entry; the function then
+ * returns false for it. */
+bool mqtt_records_has_ended(const struct mqtt_server *mqtt, uint64_t id);
+/* Remembers an end that this broker causes, also for mqtt_records_has_recent_deletion().  `client`
+ * and `id` are the CLIENT and the ID in the record's key.  The function itself deletes nothing. */
 void mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id);
-/* Does `key` belong to a will or session whose ID was passed to mqtt_records_remember_deletion()?
- * A read may still find the record until the deletion is on disk.  An ID is remembered until a
- * later one displaces it from its table entry; the function then returns false for it. */
-bool mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key);
 /* Was mqtt_records_remember_deletion() called in the last 5 s for the client whose id has the hash
  * `client`?  Other brokers may then still have the record.  Clients share table entries, so the
  * function may also return true because of another client. */

@@ -424,6 +424,9 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
                      str_eq(image.client, client);
     const struct found_record record  = find_record(has_image ? taken->records : NULL, image.id);
     bool                      is_sure = false;
+    /* The other broker may hand a session over before it has heard of its end, which has removed
+     * the subscriptions.  Only another session's records could supply them. */
+    has_image &= !mqtt_records_has_ended(mqtt, image.id) || find_newest_record(taken->records).row;
     if (has_image && is_best(own, mqtt->server, taken->session, &image, &record)) {
         is_sure = adopt_handover(c, own, taken, &image, &record) && is_complete;
         if (!is_complete && has_served_since(mqtt->server, &record, image.stamp))

@@ -55,7 +55,7 @@ weigh_records(struct findings *f, const struct record_set *all)
     for (uint32_t i = 0; i < all->rows; i++) {
         const struct record *r = &all->row[i];
         if ((foreign.n > 0 && str_starts(r->key, foreign)) ||
-            mqtt_records_is_being_deleted(server_mqtt(f->server), r->key))
+            mqtt_records_has_ended(server_mqtt(f->server), mqtt_key_id(r->key)))
             continue;
         struct session_image image;
         image_get_record(r, &image);

@@ -75,6 +75,8 @@ mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
     bool                 is_own = str_eq(r->origin, server_origin(mqtt->server));
     struct session_image theirs;
     mqtt->records->has_foreign_sessions |= !is_own;
+    if (r->ended)
+        mqtt_records_remember_end(mqtt, mqtt_key_id(r->key));
     if (!s)
         return;
     if (is_own) {

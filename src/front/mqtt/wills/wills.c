@@ -434,7 +434,7 @@ send_from_record(struct mqtt_server *mqtt, const struct record *r, const struct 
 static bool
 is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
 {
-    return is_held_here(mqtt, r) || mqtt_records_is_being_deleted(mqtt, r->key);
+    return is_held_here(mqtt, r) || mqtt_records_has_ended(mqtt, mqtt_key_id(r->key));
 }
 
 /* Returns true if the record's will is in the log, or on its way there.  A record can outlast its
