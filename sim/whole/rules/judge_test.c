@@ -894,6 +894,18 @@ session_comes_back(void)
     connect_at(end_at(c, ENDING_DISCONNECT, T + 100)->client, A, T + 3000);
 }
 
+/* The client is on the side of B, and leaves A at T. */
+static void
+session_is_taken_back(void)
+{
+    struct connection *old = end_at(subscribe_as(ROLE_SUBSCRIBER, A), ENDING_DISCONNECT, T);
+    struct connection *c   = connect_at(old->client, B, T + 10);
+    c->client->site        = B;
+    c->is_clean            = true;
+    c->keeps_session       = false;
+    connect_at(end_at(c, ENDING_DISCONNECT, T + 100)->client, A, T + 40000);
+}
+
 static void
 session_misses_message(void)
 {
@@ -1675,6 +1687,8 @@ static const struct damage damages[] = {
     EXCUSED(session_is_lost, session_is_kept, crash, session_change_not_replicated),
     NOT_EXCUSED(session_is_lost, session_is_kept, stop),
     EXCUSED(session_comes_back, ended_session_is_gone, cut, session_change_not_replicated),
+    EXCUSED(session_is_taken_back, ended_session_is_gone, cut, session_change_not_replicated),
+    NOT_EXCUSED(session_is_taken_back, ended_session_is_gone, crash),
     NOT_EXCUSED(session_misses_message, session_misses_nothing, cut),
     NOT_EXCUSED(session_misses_message, session_misses_nothing, flip_bit_while_peer_restarts),
     EXCUSED(session_misses_message, session_misses_nothing, flip_bit_while_peer_is_down,
