@@ -86,7 +86,7 @@ struct kept_series {
     struct cached_row   row[ROW_TABLES];
     uint64_t            message_serial; /* of the last message that had the field */
     bool                is_listed;      /* in `dirty` */
-    bool                may_have_ends;  /* false saves a deletion two statements for each series */
+    bool                may_have_ends;  /* if false, deletions skip statistics_ends */
     uint32_t            fold_index;     /* while its rows are derived */
     uint64_t page_serial, page_number;  /* the last page that has named it, and its number there */
 };

@@ -128,9 +128,9 @@ void mqtt_records_delete(struct mqtt_server *mqtt, struct str key);
 bool mqtt_records_flush_deletions(struct mqtt_server *mqtt);
 /* Remembers that the session or will with this ID has ended, here or at another broker. */
 void mqtt_records_remember_end(struct mqtt_server *mqtt, uint64_t id);
-/* Has that end been remembered?  A read may still find the record until the deletion is on disk.
- * An ID is remembered until a later one displaces it from its table entry; the function then
- * returns false for it. */
+/* Returns true if the broker remembers that the session or will with this ID has ended, even if the
+ * disk still has its record.  The broker keeps these IDs in a table of fixed size in memory, so it
+ * forgets an ID at a restart, or when a newer ID needs the same entry. */
 bool mqtt_records_has_ended(const struct mqtt_server *mqtt, uint64_t id);
 /* Remembers an end that this broker causes, also for mqtt_records_has_recent_deletion().  `client`
  * and `id` are the CLIENT and the ID in the record's key.  The function itself deletes nothing. */
