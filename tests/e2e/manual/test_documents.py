@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -292,6 +293,18 @@ def test_the_house_of_the_demonstration(cluster):
         table = hearsay("history", "--port", str(broker.port), "--topic", series["topic"], "--field", series["field"],
                         "--since", "4d", "--step", "1h", "--columns", "mean").stdout
         assert len([row for row in table.splitlines() if re.fullmatch(r"[^,]+(,[\d.]+)+", row)]) >= 95, table
+
+
+@pytest.mark.long
+def test_two_demonstrations_at_once(tmp_path):
+    # Broken if two runs of `./run` choose the same free ports.
+    def demonstrate(_):
+        return subprocess.run(["./run", "--once"], cwd=ROOT, env=clean_env({"TMPDIR": str(tmp_path)}),
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
+
+    with ThreadPoolExecutor(2) as pool:
+        for done in pool.map(demonstrate, range(2)):
+            assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.long
