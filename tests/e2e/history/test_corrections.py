@@ -318,7 +318,8 @@ def test_corrections_wait_for_the_upgrade_and_spare_other_bare_rows(cluster: Clu
     # Broken if 0.3.0 is left with another history, or if a field's removal costs its neighbour an hour.
     ports, start = free_ports(2), midnight(400)
     cluster.write_peers(ports)
-    new, old = cluster.add(ports[0], args=KEPT).start(ready=False), add_old(cluster, ports[1])
+    new, old = cluster.add(ports[0], args=KEPT), add_old(cluster, ports[1])
+    new.start(ready=False)
     old.start()
     new.wait_ready()
     cluster.wait_linked()

@@ -30,8 +30,7 @@ from support.charts import (
 from support.cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
 from support.deletion import bodies, delete
 from support.disk import MiB, SmallDisk, runs_as_root
-from support.mixed_cluster import Versioned
-from support.releases import build
+from support.mixed_cluster import add_old
 from support.terminal import Terminal
 
 
@@ -237,10 +236,8 @@ def test_messages_only_is_refused_beside_an_earlier_release(cluster: Cluster) ->
     # Broken if 0.3.0 takes the request, or its record, for a deletion of the statistics.
     ports = free_ports(2)
     cluster.write_peers(ports)
-    new = cluster.add(ports[0], args=ON).start(ready=False)
-    old = Versioned(build("8c1487a7"), cluster.folder, ports[1])
-    old.args = ON
-    cluster.brokers.append(old)
+    new, old = cluster.add(ports[0], args=ON), add_old(cluster, ports[1])
+    new.start(ready=False)
     old.start()
     new.wait_ready()
     cluster.wait_linked()
