@@ -65,7 +65,7 @@ def test_ntfy_shows_a_freezer_at_once_after_an_outage_of_100_devices(cluster):
 
 
 def let_two_states_wait(cluster):
-    """The states come from a client, as they would from the bridge of a site. Another message passes them."""
+    """A client publishes three states, as a bridge would. The hook posts the first, and an ordinary message."""
     phone = Endpoint(cluster)
     broker = start(cluster, hook("phone", phone.url, "merge = yes", "topic = $alarms/#"))
     states = [{"state": "on", "alarm": "far", "topic": topic, "message": f'"{topic}" \\ ü'} for topic in "abc"]
