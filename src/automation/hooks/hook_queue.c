@@ -99,13 +99,20 @@ hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *con
 }
 
 /* A full queue opens the lanes early, because the states of other alarms could not enter it.  The
- * last job has to be fetched first, so that the summary leaves out no state. */
+ * last job has to be fetched first, so that the summary leaves out no state.  That also holds for a
+ * hook's first request, since the states that have waited before a restart arrive in several turns.
+ */
 static struct mono
 find_lane_opening(const struct hook_queue *q, const struct hook_job *job)
 {
-    bool waits = job->lane != 0 && q->merge_room > 0 && job->batch_max == UINT32_MAX &&
-                 (q->count < hook_queue_capacity(q) || JOB_OF(q->jobs.prev)->published.ms == 0);
-    return waits ? hook_merge_due_time(&q->merger, job->lane) : AT_ONCE;
+    if (job->lane == 0 || q->merge_room == 0 || job->batch_max != UINT32_MAX)
+        return AT_ONCE;
+    bool is_last_fetched = JOB_OF(q->jobs.prev)->published.ms != 0;
+    if (!is_last_fetched && q->accepted_serial == 0 && q->state == ENDPOINT_UP)
+        return MONO_NEVER;
+    return is_last_fetched && q->count >= hook_queue_capacity(q)
+               ? AT_ONCE
+               : hook_merge_due_time(&q->merger, job->lane);
 }
 
 static bool

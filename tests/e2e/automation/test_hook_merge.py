@@ -64,8 +64,10 @@ def test_ntfy_shows_a_freezer_at_once_after_an_outage_of_100_devices(cluster):
     assert reports(broker)["phone"]["failures"] == 0
 
 
-def let_two_states_wait(cluster):
-    """A client publishes three states, as a bridge would. The hook posts the first, and an ordinary message."""
+@pytest.mark.ci
+@pytest.mark.both_engines
+def test_a_summary_lists_its_states_and_other_messages_do_not_wait(cluster):
+    """The states come from a client, as they would from the bridge of a site. A restart ends their wait."""
     phone = Endpoint(cluster)
     broker = start(cluster, hook("phone", phone.url, "merge = yes", "topic = $alarms/#"))
     states = [{"state": "on", "alarm": "far", "topic": topic, "message": f'"{topic}" \\ ü'} for topic in "abc"]
@@ -75,30 +77,11 @@ def let_two_states_wait(cluster):
     broker.publish("t/x", "1")
     assert [json.loads(request.body) for request in phone.wait(2)] == [states[0], 1]
     wait_for_states(broker, 2, 10)
-    return broker, phone, states[1:]
-
-
-@pytest.mark.long
-@pytest.mark.both_engines
-def test_a_summary_lists_its_states(cluster):
-    broker, phone, states = let_two_states_wait(cluster)
-    wait_for_states(broker, 4, 90)
-    [summary] = phone.requests[2:]
-    assert json.loads(summary.body) == {**states[1], "message": '"b" \\ ü\n"c" \\ ü', "merged": 2, "states": states}
-    assert summary.headers["webhook-id"] != summary.headers["Hearsay-Id"]
-
-
-@pytest.mark.ci
-@pytest.mark.both_engines
-def test_waiting_states_are_posted_once_after_a_restart(cluster):
-    """A slow broker may post the first state before it has read the second, which then follows after a minute."""
-    broker, phone, states = let_two_states_wait(cluster)
     broker.stop()
     broker.start()
-    phone.wait(3)
-    wait_for_states(broker, 2, 90)
-    bodies = [json.loads(request.body) for request in phone.requests[2:]]
-    assert [state for body in bodies for state in body.get("states", [body])] == states
+    summary = phone.wait(3)[2]
+    assert json.loads(summary.body) == {**states[2], "message": '"b" \\ ü\n"c" \\ ü', "merged": 2, "states": states[1:]}
+    assert summary.headers["webhook-id"] != summary.headers["Hearsay-Id"]
 
 
 @pytest.mark.both_engines
