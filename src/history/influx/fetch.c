@@ -98,7 +98,7 @@ find_single_kinds(const struct influx_run *r)
     unsigned kinds = find_need(r) == NEEDS_MESSAGES ? KIND_LONG | KIND_TEXT : KIND_LONG;
     for (uint32_t i = 0; i < r->call_count; i++) {
         kinds |= r->call[i].types & (1u << TYPE_TEXT) ? KIND_TEXT : 0;
-        kinds |= r->call[i].types & (1u << TYPE_ENDED) && r->input == INPUT_WRITTEN ? KIND_END : 0;
+        kinds |= r->call[i].types & (1u << TYPE_ENDED) ? KIND_END : 0;
     }
     return kinds;
 }

@@ -210,16 +210,20 @@ is_time(int64_t ms)
 }
 
 /* A file without these sets has only rows: it comes from version 0.3.0, or from a backup without
- * readings.  The log then supplies the readings that it still has. */
+ * readings.  The log then supplies the readings that it still has.  A file that has the sets but
+ * no `old_ends_ms` comes from version 0.4.0. */
 static void
 load_ids(struct statistics *st)
 {
-    sqlite3_stmt *q = select_state(st, "ids");
+    int64_t       old_ends_ms = keeper_number(st, select_state(st, "old_ends_ms"),
+                                              time_max(st->state.counted_ms, st->state.aged_ms));
+    sqlite3_stmt *q           = select_state(st, "ids");
     if (keeper_next(st, q)) {
         struct str rest = keeper_text(q, 0);
         if (!ids_read(&st->seen, &rest) || !ids_read(&st->lacking, &rest) ||
             !ids_read(&st->hole, &rest))
             keeper_fail(st, ERR_CORRUPT);
+        st->state.old_ends_ms = old_ends_ms;
     } else if (st->cursor.count > 0) {
         for (const struct mark *head = st->cursor.at; head < st->cursor.at + st->cursor.count;
              head++)

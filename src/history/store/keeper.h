@@ -171,6 +171,7 @@ struct stale {
     X(is_rereading)                                                                                \
     X(reread_until_ms) /* rereading takes all readings before this time */                         \
     X(predates_zones)  /* 1: version 0.3.0 has made the rows, and knew no `time-zone` */           \
+    X(old_ends_ms)     /* version 0.4.0 has counted the messages up to this time, or 0 */          \
     X(seeks_topics)    /* 1: it also takes those of unknown topics */
 #define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
 #define STATE_PARTS(X)                                                                             \

@@ -384,13 +384,27 @@ add_sample(struct query_part *p, const struct sample *s)
     p->work += s->count / 2;
 }
 
+/* Version 0.4.0 stored an end for a word that it did not keep, as it did for null.  Such an end
+ * counts as a word, because last() would otherwise bring back the number before it. */
+static void
+turn_ends_into_words(struct sample *s)
+{
+    for (struct reading *r = s->reading; r && r < s->reading + s->count; r++)
+        if (r->kind == READING_END) {
+            r->kind = READING_TEXT;
+            r->text = STR("");
+        }
+}
+
 static void
 read_window(struct query_part *p, const struct kept_topic *t, const struct samples *list)
 {
     const struct sample *end  = list->at + list->count;
     struct sample       *kept = list->at;
-    for (const struct sample *s = list->at; s < end; s++)
+    for (struct sample *s = list->at; s < end; s++)
         if (query_part_take_sample(p, t, s)) {
+            if (!s->is_point && s->message_ms <= p->st->state.old_ends_ms)
+                turn_ends_into_words(s);
             add_sample(p, s);
             if (kept++ != s)
                 kept[-1] = *s;
