@@ -24,7 +24,7 @@ struct history_export {
     struct progress        progress;
     size_t                 filter_index;
     bool                   is_line_protocol;
-    uint64_t               count;
+    uint64_t               count, omitted_count; /* the latter: strings that a hook's line lacks */
 
     uint64_t     topic_hash;
     struct map   last_times; /* of that topic's fields, by their hashes */
@@ -77,6 +77,8 @@ append_hook_lines(struct history_export *x, struct str topic, const struct sampl
         const int64_t ns   = spool_time_ns(s.ms) + (int64_t)((s.ns + s.lamport) % MS_NS);
         s.is_point         = influx_topic_has_prefix(topic);
         const size_t count = line_write(&x->line, topic, &s, ns);
+        for (uint32_t k = 0; !s.is_point && k < s.count; k++)
+            x->omitted_count += s.reading[k].kind == READING_TEXT && s.reading[k].text.n > 0;
         if (count == 0)
             continue;
         buf_append(&x->to->out, buf_str(&x->line));
@@ -154,6 +156,11 @@ report_result(const struct history_export *x)
                  "warning: of some hours from %s to %s, the broker has only sums, which are not "
                  "exported. 'hearsay history --step 1h' shows them\n",
                  from, until);
+    if (x->omitted_count > 0)
+        cli_sayf(x->options,
+                 "warning: left out %llu string%s of MQTT topics, as a hook does. To keep strings, "
+                 "export without --own-names\n",
+                 (unsigned long long)x->omitted_count, x->omitted_count == 1 ? "" : "s");
     if (x->broker.may_lack_readings)
         cli_sayf(x->options,
                  "warning: readings may be missing; export them again when 'hearsay status' "
