@@ -217,6 +217,6 @@ class Attempts:
             advice = "Check that a broker runs there, and that its certificate is trusted"
             raise HearsayError("unavailable", f"no broker is available ({url}: {error}). {advice}") from error
         if url not in brokers.failing:
-            log.warning("%s: %s; retrying", url, error)
+            log.warning("%s: %s; retrying", url, str(error).rstrip("."))
         brokers.failing.add(url)
         await asyncio.sleep(pause_s)
