@@ -143,9 +143,10 @@ export class Series {
     const answer = await (figures === "increase" ? askForIncrease(path, this.source, this.signal) : askInZone(path, this.signal)), ended = performance.now();
     const fields = answer.fields?.map(one => one || "the whole body").join(", ");
     const omitted = answer.omitted ? `${topic} matches too many topics, so the chart leaves out ${answer.omitted} without a reading in this range.` : "";
+    const empty = `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`;
     Object.assign(this, {isForbidden: false, stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
       reloadAt: ended + (isOpen ? Math.min(Math.max(step.ms, BUSY_RELOAD_MS), RELOAD_MS) : RELOAD_MS),
-      note: answer.series.length > 0 ? omitted : `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`});
+      note: answer.warning ? `Warning: ${answer.warning}.` : answer.series.length > 0 ? omitted : empty});
     this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.#trackOf(one, step, from));
   }
 

@@ -469,6 +469,12 @@ explain_figures(const struct options *o, const struct view *all)
     double      leaps          = 0;
     bool        is_approximate = false;
     int         doubt_count    = 0;
+    if (view_get(all, "warning")) {
+        struct buf warning = {0};
+        view_show(view_get(all, "warning"), &warning);
+        cli_sayf(o, "warning: %.*s\n", STR_ARG(buf_str(&warning)));
+        buf_fini(&warning);
+    }
     for (struct str rest = view_items(view_get(all, "series")); next_object(&rest, &series);) {
         leaps += number_member(&series, "leaps");
         is_approximate |= view_get(&series, "approximate") != NULL;
@@ -490,7 +496,8 @@ explain_figures(const struct options *o, const struct view *all)
 }
 
 /* CSV has no room for leaps, and the library does not show the headers that report omitted and
- * approximate series.  So this repeats the request for JSON.  Returns the exit code. */
+ * approximate series, or missing readings.  So this repeats the request for JSON.  Without figures,
+ * an empty range is enough.  Returns the exit code. */
 static int
 explain_csv(struct hearsay *h, const struct options *o, struct query q)
 {
@@ -504,7 +511,7 @@ explain_csv(struct hearsay *h, const struct options *o, struct query q)
     for (size_t i = 0; columns && i < FIGURES; i++)
         figure = strcmp(columns, figure_columns[i].key) == 0 ? columns : figure;
     if (!figure)
-        return EXIT_OK;
+        q = (struct query){{{"since", "0"}, {"until", "0"}, {"early", "1"}}, .count = 3};
     for (size_t i = 0; i < q.count; i++)
         if (strcmp(q.param[i].name, "format") == 0)
             q.param[i] = (struct hearsay_pair){"with", figure};

@@ -463,6 +463,7 @@ begin_query(struct conn *c, struct http_conn *h, const struct http_request *http
     request->rules       = server_reading_rules(conn_server(c));
     request->topic_rules = server_keep_reading_rules(conn_server(c));
     request->keeps_texts = server_keeps_texts(conn_server(c));
+    request->warning     = server_history_warning(conn_server(c));
     request->databases   = databases_list(c, &h->text);
     request->is_get      = http->method != METHOD_POST;
     request->may_read    = may_read_some(c);

@@ -43,6 +43,7 @@ struct series_request {
     struct series_writer   writer;
     struct buf             body, cursor; /* the latter is that of the first read */
     uint64_t               unreadable;
+    const char            *warning; /* of missing readings when the chart began, or NULL */
 };
 
 /* ---- steps ---- */
@@ -168,11 +169,13 @@ send_series(struct conn *c, struct series_request *r)
             buf_sayf(&r->body, ",\"omitted\":%u", omitted);
         if (r->unreadable > 0)
             render_count(&r->body, "unreadable", r->unreadable);
+        if (r->warning)
+            render_string(&r->body, "warning", str_of(r->warning));
         render(&r->body, STR(",\"cursor\":\""));
         render(&r->body, cursor);
         render(&r->body, STR("\"}\n"));
     }
-    struct http_header headers[5] = {
+    struct http_header headers[6] = {
         {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, chart_skipped(&r->chart))}}};
     uint32_t header_count = 1;
     if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
@@ -182,6 +185,8 @@ send_series(struct conn *c, struct series_request *r)
     if (omitted > 0)
         headers[header_count++] = (struct http_header){
             STR("Hearsay-Omitted"), {omitted_digits, digits_u64((char *)omitted_digits, omitted)}};
+    if (r->warning)
+        headers[header_count++] = (struct http_header){STR("Hearsay-Warning"), str_of(r->warning)};
     struct buf remedies = {0};
     series_write_remedies(&r->writer, &remedies);
     if (remedies.n > 0)
@@ -251,6 +256,7 @@ start_chart(struct query_ticket *t, struct conn *c)
     chart_begin(&r->chart, &r->query, &t->room);
     r->visitor = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
     r->writer  = r->first_writer;
+    r->warning = server_history_warning(conn_server(c));
     if (r->has_figures) {
         r->figures =
             series_figures_new(&r->query, server_keep_reading_rules(conn_server(c)),

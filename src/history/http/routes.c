@@ -10,6 +10,7 @@ static const struct api_field series_headers[] = {
     {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
     {"Hearsay-Doubtful?", "string", "the remedies for doubtful figures, such as counter=net"},
     {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
+    {"Hearsay-Warning?", "string", "why readings may be missing"},
     {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
     {0},
 };
@@ -173,6 +174,7 @@ static const struct api_field series_list[] = {
     {"series", "Series[]", "one for each topic that has a value"},
     {"skipped", "integer", "how many messages have no value"},
     {"omitted?", "integer", "how many silent series exceed the limit of topics"},
+    {"warning?", "string", "why readings may be missing"},
     {"fields?", "string[]", "if there is no series: paths that have values"},
     {"cursor", "string", "where to continue live"},
     {"unreadable?", "integer", "messages that this broker cannot read"},

@@ -111,6 +111,7 @@ free_run(struct influx_run *r)
                                      &r->series[INPUT_MQTT],
                                      &r->names[INPUT_WRITTEN],
                                      &r->names[INPUT_MQTT],
+                                     &r->databases,
                                      &r->policies,
                                      &r->measurements,
                                      &r->fields,
@@ -150,6 +151,8 @@ begin_statement(struct influx_query *q)
         influx_fail(q->run, "%s", q->script->problem);
     if (s->kind == STATEMENT_CREATE)
         q->run->stage = STAGE_WRITE;
+    else if (q->request.warning)
+        influx_warn(q->run, WARNING_MISSING, "%s", q->request.warning);
     if (s->has_duration)
         influx_warn(q->run, WARNING_DURATION,
                     "Hearsay does not apply the duration of a retention policy: set readings and "
@@ -167,10 +170,22 @@ free_statement(struct influx_query *q)
     q->top = q->run = NULL;
 }
 
+/* MQTT topics are in each database, so finding one proves that the query was meant for them.  And
+ * strings only explain the result of a function if that is empty. */
+static void
+withdraw_warnings(struct influx_shared *all, bool has_calls)
+{
+    if (all->has_mqtt_values || all->warning[WARNING_TEXTS][0] != '\0')
+        all->warning[WARNING_DATABASE][0] = '\0';
+    if (all->has_mqtt_values && has_calls)
+        all->warning[WARNING_TEXTS][0] = '\0';
+}
+
 static void
 write_warnings(struct influx_query *q)
 {
     int count = 0;
+    withdraw_warnings(q->shared, q->top->call_count > 0);
     for (int i = 0; i < WARNING_COUNT; i++) {
         if (q->shared->warning[i][0] == '\0')
             continue;
@@ -195,8 +210,6 @@ end_statement(struct influx_query *q)
             buf_sayf(&q->out, "},{\"statement_id\":%u,\"error\":\"not executed\"", q->index);
     } else {
         render(&q->out, q->top->has_series ? STR("]") : STR(""));
-        if (q->top->has_series && q->top->statement->kind == STATEMENT_SELECT)
-            q->shared->warning[WARNING_DATABASE][0] = '\0'; /* MQTT topics are in each database */
         write_warnings(q);
         render(&q->out, q->shared->is_partial ? STR(",\"partial\":true") : STR(""));
     }
@@ -224,7 +237,7 @@ continue_statement(struct influx_query *q)
         return true;
     if (!is_done && !influx_has_failed(r))
         is_done = r->statement->kind == STATEMENT_SELECT ? table_write(r) : show_write(r);
-    sources_warn_of_tag(r);
+    sources_warn_of_topics(r);
     if (!influx_hold_memory(r) || (is_done && !r->parent)) {
         end_statement(q);
     } else if (is_done) {

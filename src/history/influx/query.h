@@ -35,6 +35,7 @@ struct influx_request {
     bool                  may_read;         /* the client may read some topic */
     bool                  may_write_unread; /* it may write points, and may not read all */
     bool                  is_get;
+    const char           *warning; /* a static sentence for each statement that reads, or NULL */
 };
 
 enum influx_change_kind {

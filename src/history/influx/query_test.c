@@ -288,6 +288,19 @@ unknown_databases(void **state)
     expect("SHOW MEASUREMENTS ON typo", "'text':'database not found");
     expect("SELECT x FROM d..none", "{'statement_id':0}");
     expect("SELECT x FROM typo..z", "[[2000,-2]]}]}]}");
+    expect("SELECT x FROM d..air, typo..air", "'text':'database not found");
+    expect("SELECT x FROM typo..air, other..air", "'text':'database not found");
+    expect("SELECT x FROM (SELECT x FROM typo..z)", "[[2000,-2]]}]}]}");
+    expect("SELECT x FROM d.typo.air", "'text':'retention policy not found");
+    expect("SELECT n FROM d.year.air", "9223372036854775807]]}]}]}");
+    for (int i = 0; i < 2; i++) {
+        struct buf answer = {0};
+        influx_kit_ask(
+            (struct influx_request){.text = str_of(i ? "SELECT x FROM air" : "SELECT x FROM z")},
+            &answer);
+        assert_int_equal(str_holds(buf_str(&answer), STR("database name required")), i);
+        buf_fini(&answer);
+    }
 }
 
 int

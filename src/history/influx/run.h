@@ -298,6 +298,7 @@ struct influx_run {
     /* sources.c */
     struct influx_names series[INPUT_SUBQUERY],
         names[INPUT_SUBQUERY];        /* the latter: their fields */
+    struct influx_names databases;    /* those in which the list has found points */
     struct influx_names policies;     /* by database */
     struct influx_names measurements; /* the written ones, by database */
     struct influx_names fields, keys; /* of all sources; only SHOW has owners: measurements */
@@ -381,6 +382,7 @@ struct influx_run {
 };
 
 enum influx_warning {
+    WARNING_MISSING,
     WARNING_TAG,
     WARNING_ROWS,
     WARNING_POLICY,
@@ -390,6 +392,7 @@ enum influx_warning {
     WARNING_COUNTER,
     WARNING_HELD,
     WARNING_GET,
+    WARNING_TEXTS,
     WARNING_COUNT,
 };
 
@@ -402,7 +405,8 @@ struct influx_shared {
     uint32_t               pattern_count;
     struct influx_names    texts; /* owns the texts of kept values */
     size_t                 names_bytes, cell_count, kept_count, array_bytes;
-    bool                   is_partial; /* a limit has kept names out of a list */
+    bool                   is_partial;      /* a limit has kept names out of a list */
+    bool                   has_mqtt_values; /* a SELECT has a group of MQTT topics in its table */
 };
 
 struct influx_query {
@@ -486,7 +490,8 @@ unsigned         sources_field_kinds(const struct influx_run *r, struct str fiel
 enum influx_type sources_type_of(unsigned kinds);
 /* Notes that the statement uses the name as a tag. */
 void sources_use_tag(struct influx_run *r, struct str key);
-void sources_warn_of_tag(struct influx_run *r);
+/* Warns if the statement, once it has read its sources, looks as if it was meant for points. */
+void sources_warn_of_topics(struct influx_run *r);
 
 /* ---- condition.c ---- */
 

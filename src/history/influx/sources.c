@@ -179,6 +179,7 @@ wants_written_names(struct influx_run *r, struct str topic)
     struct influx_key key;
     if (!influx_topic_parse(topic, room, &key))
         return false;
+    names_add(r, &r->databases, key.database, STR(""));
     names_add(r, &r->policies, key.database, resolve_policy(r, key.database, key.policy));
     const struct influx_node *source = r->statement->sources;
     while (source && !has_measurement(r, source, key.database, key.measurement))
@@ -224,7 +225,8 @@ sources_need_full_list(const struct influx_run *r)
 static bool
 lacks_database(const struct influx_run *r, const struct influx_node *source)
 {
-    if (!source || source->database.n == 0 || r->policies.count > 0 ||
+    if (!source || source->database.n == 0 ||
+        names_find(&r->databases, source->database, STR("")) ||
         r->statement->kind == STATEMENT_DATABASES || sources_default_policy(r, source->database).p)
         return false;
     return !str_eq(source->database, STR("hearsay")) && !str_eq(source->database, STR("telegraf"));
@@ -252,10 +254,15 @@ has_policy(struct influx_run *r, const struct influx_node *source, const struct 
     const struct measurement *m = names_find(&r->measurements, s->database, s->measurement)->data;
     if (r->statement->kind != STATEMENT_SELECT && r->statement->kind != STATEMENT_FIELD_KEYS)
         return true;
+    if (names_other_policy(source) && !names_find(&r->policies, s->database, source->policy)) {
+        influx_warn(r, WARNING_POLICY,
+                    "retention policy not found: \"%.*s\" has no points that you may read, so the "
+                    "query reads autogen instead",
+                    STR_ARG(influx_shorten(source->policy)));
+        return str_eq(s->policy, DEFAULT_POLICY);
+    }
     if (source->policy.n > 0)
-        return str_eq(s->policy, names_find(&r->policies, s->database, source->policy)
-                                     ? source->policy
-                                     : DEFAULT_POLICY);
+        return str_eq(s->policy, source->policy);
     if (m->default_policy.n == 0)
         influx_warn(r, WARNING_POLICY,
                     "a measurement has several retention policies, and none is autogen: name one, "
@@ -317,10 +324,13 @@ void
 sources_choose(struct influx_run *r)
 {
     const struct influx_statement *s = r->statement;
-    if (lacks_database(r, s->sources))
-        influx_warn(r, WARNING_DATABASE,
-                    "database not found: it has no points that you may read, so check its spelling "
-                    "and your rights");
+    for (const struct influx_node *n = s->sources; n; n = n->next)
+        if (lacks_database(r, n))
+            influx_warn(
+                r, WARNING_DATABASE,
+                "database not found: \"%.*s\" has no points that you may read, so check its "
+                "spelling and your rights",
+                STR_ARG(influx_shorten(n->database)));
     choose_written_series(r);
     if (influx_lists_databases(s) || (influx_is_deletion(s) && !find_only_measurement(s).p))
         return;
@@ -358,8 +368,14 @@ sources_use_tag(struct influx_run *r, struct str key)
 }
 
 void
-sources_warn_of_tag(struct influx_run *r)
+sources_warn_of_topics(struct influx_run *r)
 {
+    const struct influx_node *source = r->statement->sources;
+    if (r->statement->kind == STATEMENT_SELECT && r->has_topic_sources && !r->has_mqtt_topic &&
+        source->kind != NODE_SUBQUERY && source->database.n == 0)
+        influx_warn(r, WARNING_DATABASE,
+                    "database name required: without the parameter db, the query reads only MQTT "
+                    "topics, and has found none");
     if (r->foreign_tag.p && r->has_mqtt_topic &&
         (r->statement->kind == STATEMENT_SELECT || r->measurements.count == 0))
         influx_warn(r, WARNING_TAG,

@@ -62,6 +62,7 @@ choose_groups(struct influx_run *r)
         struct influx_group *g = r->groups.at[i]->data;
         if (!g->cells || has_only_words(r, g))
             continue;
+        r->query->shared->has_mqtt_values |= g->input == INPUT_MQTT;
         index = str_eq(g->series.measurement, last) ? index + 1 : 0;
         last  = g->series.measurement;
         if (index >= s->series_offset &&

@@ -681,6 +681,29 @@ name_problem(const struct statistician *x)
                                        : "statistics.db cannot be written: see the broker's log";
 }
 
+static bool
+awaits_readings(const struct server *s)
+{
+    const struct statistics_status *status = &s->statistician->status;
+    return server_has_others(s) &&
+           (!span_is_empty(status->hole) ||
+            (status->hole_messages > 0 && fetching_state(s) != EXCHANGE_DONE));
+}
+
+const char *
+server_history_warning(const struct server *s)
+{
+    if (!statistician_is_on(s))
+        return NULL;
+    if (s->statistician->status.kept_file_count > 0 && !server_has_others(s))
+        return "readings may be missing, because " STATISTICS_FILE
+               " was damaged or lost: 'hearsay status' says how to restore it";
+    if (awaits_readings(s) || s->statistician->history.is_refilling)
+        return "readings may be missing, because this broker has not fetched them from the others "
+               "yet: ask again when 'hearsay status' shows the statistics as ok";
+    return NULL;
+}
+
 struct statistics_report
 server_statistics_report(const struct server *s)
 {
@@ -700,11 +723,9 @@ server_statistics_report(const struct server *s)
     int64_t since_ms =
         r.lag <= handed && handed > 0 ? waiting->batch->wall.ms : x->status.counted_ms;
     r.lag_ms = r.lag > 0 && since_ms != 0 ? (uint64_t)time_max(0, server_wall(s).ms - since_ms) : 0;
-    bool is_alone   = !server_has_others(s);
-    bool has_hole   = !is_alone && (!span_is_empty(r.status.hole) || r.status.hole_messages > 0);
-    bool is_lagging = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
-    bool is_fetching =
-        has_hole && (fetching_state(s) != EXCHANGE_DONE || !span_is_empty(r.status.hole));
+    bool is_alone    = !server_has_others(s);
+    bool is_lagging  = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
+    bool is_fetching = awaits_readings(s);
     /* Until each reachable member has made its offer, the broker does not know its hole. */
     bool is_unsure = x->history.phase != HISTORY_COMPLETE || fetching_state(s) == EXCHANGE_BUSY;
     bool is_damaged =

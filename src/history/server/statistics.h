@@ -21,6 +21,8 @@ bool server_keeps_texts(const struct server *s);
 
 /* Returns why the statistics keep the broker from being ready, as a static sentence, or NULL. */
 const char *server_history_problem(const struct server *s);
+/* Returns why the answer to a query may lack readings, as a static sentence, or NULL. */
+const char *server_history_warning(const struct server *s);
 
 struct statistics_report {
     const char *state;         /* one of those in STATISTICS.md; NULL without statistics */
