@@ -463,18 +463,41 @@ explain_doubt(const struct options *o, const struct view *series)
 }
 
 static void
+show_warning(const struct options *o, const struct view *all)
+{
+    struct buf warning = {0};
+    if (!view_get(all, "warning"))
+        return;
+    view_show(view_get(all, "warning"), &warning);
+    cli_sayf(o, "warning: %.*s\n", STR_ARG(buf_str(&warning)));
+    buf_fini(&warning);
+}
+
+/* The library does not show the header that has the warning beside CSV.  The JSON for an empty
+ * range has it, too.  The table is complete, so a failure of this request is no error. */
+static void
+fetch_warning(struct hearsay *h, const struct options *o)
+{
+    const struct hearsay_pair empty[] = {{"since", "0"}, {"until", "0"}, {"early", "1"}};
+    struct buf                path    = {0};
+    struct view               all;
+    const char               *body;
+    size_t                    bytes;
+    buf_sayf(&path, "/series/%s%c", options_value(o, "topic")->text[0], '\0');
+    if (hearsay_get(h, (const char *)path.p, empty, sizeof empty / sizeof *empty, &body, &bytes) ==
+            HEARSAY_OK &&
+        view_open(&all, (struct str){(const uint8_t *)body, bytes}))
+        show_warning(o, &all);
+    buf_fini(&path);
+}
+
+static void
 explain_figures(const struct options *o, const struct view *all)
 {
     struct view series;
     double      leaps          = 0;
     bool        is_approximate = false;
     int         doubt_count    = 0;
-    if (view_get(all, "warning")) {
-        struct buf warning = {0};
-        view_show(view_get(all, "warning"), &warning);
-        cli_sayf(o, "warning: %.*s\n", STR_ARG(buf_str(&warning)));
-        buf_fini(&warning);
-    }
     for (struct str rest = view_items(view_get(all, "series")); next_object(&rest, &series);) {
         leaps += number_member(&series, "leaps");
         is_approximate |= view_get(&series, "approximate") != NULL;
@@ -496,8 +519,7 @@ explain_figures(const struct options *o, const struct view *all)
 }
 
 /* CSV has no room for leaps, and the library does not show the headers that report omitted and
- * approximate series, or missing readings.  So this repeats the request for JSON.  Without figures,
- * an empty range is enough.  Returns the exit code. */
+ * approximate series.  So this repeats the request for JSON.  Returns the exit code. */
 static int
 explain_csv(struct hearsay *h, const struct options *o, struct query q)
 {
@@ -511,7 +533,7 @@ explain_csv(struct hearsay *h, const struct options *o, struct query q)
     for (size_t i = 0; columns && i < FIGURES; i++)
         figure = strcmp(columns, figure_columns[i].key) == 0 ? columns : figure;
     if (!figure)
-        q = (struct query){{{"since", "0"}, {"until", "0"}, {"early", "1"}}, .count = 3};
+        return EXIT_OK;
     for (size_t i = 0; i < q.count; i++)
         if (strcmp(q.param[i].name, "format") == 0)
             q.param[i] = (struct hearsay_pair){"with", figure};
@@ -581,6 +603,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
     while ((is_terminal || only_charts) && next_object(&rest, &series))
         print_chart(&series);
     int code = cli_finish(NAME);
+    show_warning(o, &all);
     explain_missing(o, &all);
     explain_figures(o, &all);
     if (code == EXIT_OK && str_to_u64(view_raw(&all, "unreadable"), &unreadable))
@@ -624,8 +647,10 @@ cli_history(int argc, char **argv)
     code = is_list ? history_list(h, &o) : fetch_series(h, &o, &query, &answer);
     if (code == EXIT_OK && !is_list)
         code = query.is_json || is_csv(&o) ? print_unchanged(answer) : print_series(h, &o, answer);
-    if (code == EXIT_OK && !is_list && is_csv(&o))
+    if (code == EXIT_OK && !is_list && is_csv(&o)) {
+        fetch_warning(h, &o);
         code = explain_csv(h, &o, query);
+    }
     if (code == EXIT_OK && !is_list)
         explain_zone(&o, &query);
     hearsay_close(h);
