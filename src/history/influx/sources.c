@@ -326,11 +326,9 @@ sources_choose(struct influx_run *r)
     const struct influx_statement *s = r->statement;
     for (const struct influx_node *n = s->sources; n; n = n->next)
         if (lacks_database(r, n))
-            influx_warn(
-                r, WARNING_DATABASE,
-                "database not found: \"%.*s\" has no points that you may read, so check its "
-                "spelling and your rights",
-                STR_ARG(influx_shorten(n->database)));
+            influx_warn(r, WARNING_DATABASE,
+                        "database not found: it has no points that you may read, so check its "
+                        "spelling and your rights");
     choose_written_series(r);
     if (influx_lists_databases(s) || (influx_is_deletion(s) && !find_only_measurement(s).p))
         return;
