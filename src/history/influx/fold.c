@@ -252,11 +252,6 @@ on_sample(void *run, const struct feed *feed, const struct sample *sample,
         has_reading |= readings[i] != NULL;
         if (readings[i] && reading_is_word(readings[i]))
             on_words(r, feed->leg.to, i);
-        if (r->value[i].type == TYPE_ENDED && r->input == INPUT_MQTT &&
-            !r->query->request.keeps_texts && (feed->query->single_kinds & KIND_TEXT))
-            influx_warn(r, WARNING_TEXTS,
-                        "some values are strings, which the broker keeps only with the option "
-                        "readings");
     }
     struct influx_series *s = has_reading ? find_series(r, feed->leg.to) : NULL;
     if (s)

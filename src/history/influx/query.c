@@ -170,14 +170,14 @@ free_statement(struct influx_query *q)
     q->top = q->run = NULL;
 }
 
-/* MQTT topics are in each database, so finding one proves that the query was meant for them.  And
- * strings only explain the result of a function if that is empty. */
+/* MQTT topics are in each database, so finding one proves that the query was meant for them.
+ * The warning of strings only explains an empty answer. */
 static void
-withdraw_warnings(struct influx_shared *all, bool has_calls)
+withdraw_warnings(struct influx_shared *all)
 {
     if (all->has_mqtt_values || all->warning[WARNING_TEXTS][0] != '\0')
         all->warning[WARNING_DATABASE][0] = '\0';
-    if (all->has_mqtt_values && has_calls)
+    if (all->has_mqtt_values)
         all->warning[WARNING_TEXTS][0] = '\0';
 }
 
@@ -185,7 +185,7 @@ static void
 write_warnings(struct influx_query *q)
 {
     int count = 0;
-    withdraw_warnings(q->shared, q->top->call_count > 0);
+    withdraw_warnings(q->shared);
     for (int i = 0; i < WARNING_COUNT; i++) {
         if (q->shared->warning[i][0] == '\0')
             continue;

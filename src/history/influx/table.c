@@ -60,8 +60,14 @@ choose_groups(struct influx_run *r)
     r->shown_count = r->shown_index = 0;
     for (uint32_t i = 0; i < r->groups.count; i++) {
         struct influx_group *g = r->groups.at[i]->data;
-        if (!g->cells || has_only_words(r, g))
+        if (!g->cells)
             continue;
+        if (has_only_words(r, g)) {
+            influx_warn(r, WARNING_TEXTS,
+                        "no series has a last value: each ends with a string such as unavailable, "
+                        "or with a word that the broker keeps only with the option readings");
+            continue;
+        }
         r->query->shared->has_mqtt_values |= g->input == INPUT_MQTT;
         index = str_eq(g->series.measurement, last) ? index + 1 : 0;
         last  = g->series.measurement;

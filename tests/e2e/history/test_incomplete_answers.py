@@ -97,10 +97,10 @@ def test_a_query_names_the_option_that_would_keep_its_strings(cluster: Cluster, 
     publish(broker, [("mode", "off"), ("mode", "heat"), ("meter", "unavailable"), ("meter", 5)])
     if args:
         settle(broker)
-    for text in ("SELECT value FROM mode", "SELECT last(value) FROM typo..mode"):
-        assert warnings_of(broker, text).endswith("only with the option readings")
-        assert "not found" not in warnings_of(broker, text)
-    assert warnings_of(broker, "SELECT last(value) FROM meter") == ""
+    warning = warnings_of(broker, "SELECT last(value) FROM typo..mode")
+    assert warning.endswith("only with the option readings") and "not found" not in warning
+    for text in ("SELECT value FROM meter", "SELECT last(value) FROM mqtt_consumer GROUP BY topic"):
+        assert warnings_of(broker, text) == ""
 
 
 def test_an_export_for_an_archive_counts_the_strings_that_it_leaves_out(cluster: Cluster) -> None:
