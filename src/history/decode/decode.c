@@ -34,8 +34,9 @@ decode_value(struct str field, struct str text, uint8_t room[READING_TEXT_BYTES_
     struct reading r = {.field = field};
     if (reading_parse(text, &r.number))
         return r;
-    if (text.n > READING_TEXT_BYTES_MAX || is_date(text) || str_eq(text, STR("null")) ||
-        !utf8_is_valid(text))
+    if (text.n > READING_TEXT_BYTES_MAX)
+        return (struct reading){.field = field, .kind = READING_END, .is_long = true};
+    if (is_date(text) || str_eq(text, STR("null")) || !utf8_is_valid(text))
         return (struct reading){.field = field, .kind = READING_END};
     return (struct reading){field, .text = text.n > 0 ? str_copy(&room, text) : STR(""),
                             .kind = READING_TEXT};
@@ -138,7 +139,8 @@ add_plain_field(void *decoder, struct str path, struct str text)
         return;
     struct reading r = {.field = path.n > 0 ? arena_copy(&d->texts, path) : STR("")};
     if (!body_field_parse(text, &r.number)) {
-        r.kind = decode_value(path, text, room).kind == READING_END ? READING_END : READING_TEXT;
+        const struct reading full = decode_value(path, text, room);
+        r.kind = full.kind == READING_END && !full.is_long ? READING_END : READING_TEXT;
         r.text = STR("");
     }
     buf_append(&d->readings, (struct str){(const uint8_t *)&r, sizeof r});

@@ -42,6 +42,7 @@ struct reading {
     };
     enum reading_kind kind;
     bool              is_hidden; /* set by samples_hide(), and not stored */
+    bool is_long; /* an end that stands for a long word; it is stored as an empty text */
 };
 
 struct sample {

@@ -221,7 +221,7 @@ convert_reading(struct influx_run *r, const struct reading *reading, enum influx
     if (reading->kind == READING_TEXT &&
         (is_written || (r->query->request.keeps_texts && !means_no_value(reading->text))))
         return value_of_text(reading->text);
-    if (reading->kind == READING_END && !is_written) /* null, or another value that is no word */
+    if (reading->kind == READING_END && !reading->is_long && !is_written) /* null or a date */
         return VALUE_NONE;
     if (!reading_is_number(reading))
         return (struct influx_value){.type = TYPE_ENDED};

@@ -107,9 +107,9 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         bool fits     = is_line ? weight + reading_weight(&r) <= SAMPLE_READINGS_MAX
                                 : st->settings.keeps_texts && reading_weight(&r) == 1;
         bool is_value = reading_is_number(&r) || (r.kind == READING_TEXT && fits);
-        if (r.kind == READING_TEXT && !fits) { /* last() still has to tell a word from null */
+        if (r.is_long || (r.kind == READING_TEXT && !fits)) { /* last() has to tell it from null */
             refuse_readings(st, name, is_line, TOO_WIDE);
-            r.kind = is_line || reading_weight(&r) > 1 ? READING_END : READING_TEXT;
+            r.kind = is_line ? READING_END : READING_TEXT;
             r.text = STR("");
         }
         bool is_wanted = is_line || reading_is_number(&r) || (is_value && text_count < TEXTS_MAX);
