@@ -462,17 +462,6 @@ explain_doubt(const struct options *o, const struct view *series)
     buf_fini(&kind);
 }
 
-static void
-show_warning(const struct options *o, const struct view *all)
-{
-    struct buf warning = {0};
-    if (!view_get(all, "warning"))
-        return;
-    view_show(view_get(all, "warning"), &warning);
-    cli_sayf(o, "warning: %.*s\n", STR_ARG(buf_str(&warning)));
-    buf_fini(&warning);
-}
-
 /* The library does not show the header that has the warning beside CSV.  The JSON for an empty
  * range has it, too.  The table is complete, so a failure of this request is no error. */
 static void
@@ -487,7 +476,7 @@ fetch_warning(struct hearsay *h, const struct options *o)
     if (hearsay_get(h, (const char *)path.p, empty, sizeof empty / sizeof *empty, &body, &bytes) ==
             HEARSAY_OK &&
         view_open(&all, (struct str){(const uint8_t *)body, bytes}))
-        show_warning(o, &all);
+        history_show_warning(o, &all);
     buf_fini(&path);
 }
 
@@ -603,7 +592,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
     while ((is_terminal || only_charts) && next_object(&rest, &series))
         print_chart(&series);
     int code = cli_finish(NAME);
-    show_warning(o, &all);
+    history_show_warning(o, &all);
     explain_missing(o, &all);
     explain_figures(o, &all);
     if (code == EXIT_OK && str_to_u64(view_raw(&all, "unreadable"), &unreadable))

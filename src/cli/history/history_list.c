@@ -18,6 +18,17 @@ read_next(const struct view *page, struct buf *from)
     buf_fini(&room);
 }
 
+void
+history_show_warning(const struct options *o, const struct view *answer)
+{
+    struct buf warning = {0};
+    if (!view_get(answer, "warning"))
+        return;
+    view_show(view_get(answer, "warning"), &warning);
+    cli_sayf(o, "warning: %.*s\n", STR_ARG(buf_str(&warning)));
+    buf_fini(&warning);
+}
+
 int
 history_visit_series(struct hearsay *h, const struct options *o, const char *filter,
                      void (*visit)(void *ctx, struct str object), void *ctx)
@@ -40,6 +51,8 @@ history_visit_series(struct hearsay *h, const struct options *o, const char *fil
         for (struct str rest = view_items(view_get(&page, "series")); view_next(&rest, &item);)
             visit(ctx, item.raw);
         read_next(&page, &from);
+        if (from.n == 0)
+            history_show_warning(o, &page);
     } while (from.n > 0);
     buf_fini(&from);
     if (is_page)

@@ -164,6 +164,8 @@ send_series(struct conn *c, struct series_request *r)
     struct str cursor = buf_str(&r->cursor);
     uint8_t    digits[DIGITS_U64_MAX], omitted_digits[DIGITS_U64_MAX];
     uint32_t   omitted = r->figures ? r->figures->omitted_count : 0;
+    if (r->chart.fold.has_met_damage)
+        r->warning = DAMAGE_WARNING;
     if (r->writer.format == SERIES_JSON) {
         if (omitted > 0)
             buf_sayf(&r->body, ",\"omitted\":%u", omitted);

@@ -122,6 +122,8 @@ on_listed(struct series_lister *lister, struct conn *c, enum err e)
         render(&l->body, STR(",\"next\":"));
         render_text(&l->body, buf_str(&l->next));
     }
+    if (c && server_history_warning(conn_server(c)))
+        render_string(&l->body, "warning", str_of(server_history_warning(conn_server(c))));
     render(&l->body, STR("}\n"));
     if (c && e == ERR_OK)
         http_reply(

@@ -192,6 +192,7 @@ static const struct api_field series_name[] = {
 static const struct api_field series_names[] = {
     {"series", "SeriesName[]", "sorted by topic and field"},
     {"next?", "string", "the parameter from for the next page"},
+    {"warning?", "string", "why series may be missing"},
     {0},
 };
 

@@ -170,12 +170,14 @@ free_statement(struct influx_query *q)
     q->top = q->run = NULL;
 }
 
-/* MQTT topics are in each database, so finding one proves that the query was meant for them.
- * The warning of strings only explains an empty answer. */
+/* MQTT topics are in each database, so finding one proves that the query was meant for them.  Lost
+ * readings may also explain a missing database.  The warning of strings only explains an empty
+ * answer. */
 static void
 withdraw_warnings(struct influx_shared *all)
 {
-    if (all->has_mqtt_values || all->warning[WARNING_TEXTS][0] != '\0')
+    if (all->has_mqtt_values || all->warning[WARNING_TEXTS][0] != '\0' ||
+        all->warning[WARNING_MISSING][0] != '\0')
         all->warning[WARNING_DATABASE][0] = '\0';
     if (all->has_mqtt_values)
         all->warning[WARNING_TEXTS][0] = '\0';

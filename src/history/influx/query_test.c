@@ -291,14 +291,15 @@ unknown_databases(void **state)
     expect("SELECT x FROM d..air, typo..air", "'text':'database not found");
     expect("SELECT x FROM typo..air, other..air", "'text':'database not found");
     expect("SELECT x FROM (SELECT x FROM typo..z)", "[[2000,-2]]}]}]}");
-    expect("SELECT x FROM d.typo.air", "'text':'retention policy not found");
+    expect("SELECT x FROM d.typo.air",
+           "has no points that you may read, so the query reads autogen");
     expect("SELECT n FROM d.year.air", "9223372036854775807]]}]}]}");
     for (int i = 0; i < 2; i++) {
         struct buf answer = {0};
-        influx_kit_ask(
-            (struct influx_request){.text = str_of(i ? "SELECT x FROM air" : "SELECT x FROM z")},
-            &answer);
-        assert_int_equal(str_holds(buf_str(&answer), STR("database name required")), i);
+        influx_kit_ask((struct influx_request){.text = str_of(i ? "SHOW TAG KEYS FROM air"
+                                                                : "SELECT x FROM z")},
+                       &answer);
+        assert_int_equal(str_holds(buf_str(&answer), STR("add the parameter db")), i);
         buf_fini(&answer);
     }
 }

@@ -255,10 +255,11 @@ has_policy(struct influx_run *r, const struct influx_node *source, const struct 
     if (r->statement->kind != STATEMENT_SELECT && r->statement->kind != STATEMENT_FIELD_KEYS)
         return true;
     if (names_other_policy(source) && !names_find(&r->policies, s->database, source->policy)) {
-        influx_warn(r, WARNING_POLICY,
-                    "retention policy not found: \"%.*s\" has no points that you may read, so the "
-                    "query reads autogen instead",
-                    STR_ARG(influx_shorten(source->policy)));
+        influx_warn(
+            r, WARNING_POLICY,
+            "the retention policy \"%.*s\" has no points that you may read, so the query reads "
+            "autogen instead: check its spelling, or leave it out",
+            STR_ARG(influx_shorten(source->policy)));
         return str_eq(s->policy, DEFAULT_POLICY);
     }
     if (source->policy.n > 0)
@@ -369,11 +370,11 @@ void
 sources_warn_of_topics(struct influx_run *r)
 {
     const struct influx_node *source = r->statement->sources;
-    if (r->statement->kind == STATEMENT_SELECT && r->has_topic_sources && !r->has_mqtt_topic &&
-        source->kind != NODE_SUBQUERY && source->database.n == 0)
-        influx_warn(r, WARNING_DATABASE,
-                    "database name required: without the parameter db, the query reads only MQTT "
-                    "topics, and has found none");
+    if (r->has_topic_sources && !r->has_mqtt_topic && source->literal.p && source->database.n == 0)
+        influx_warn(
+            r, WARNING_DATABASE,
+            "no MQTT topic of this name has values: check its spelling, or add the parameter db "
+            "to read written points");
     if (r->foreign_tag.p && r->has_mqtt_topic &&
         (r->statement->kind == STATEMENT_SELECT || r->measurements.count == 0))
         influx_warn(r, WARNING_TAG,

@@ -107,6 +107,10 @@ struct series_sum {
     struct series_shape shape; /* only with NEEDS_MESSAGES */
 };
 
+#define DAMAGE_WARNING                                                                             \
+    "readings may be missing, because statistics.db is damaged, lost or unreadable: see 'hearsay " \
+    "status'"
+
 struct series_fold {
     void *ctx;
     /* Gets a reading or NULL for each field of the query.  The topic is feed->leg.to. */
@@ -131,6 +135,7 @@ struct series_fold {
     struct query_room *room;                /* NULL: the memory is not counted */
     size_t             bytes, source_bytes; /* that the request and its source hold */
     bool               is_stopped;          /* by the fold itself, or for lack of room */
+    bool               has_met_damage; /* the statistics could not be read, or are being salvaged */
 };
 
 /* Call it when one of the two counts of bytes has grown. */

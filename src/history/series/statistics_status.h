@@ -41,6 +41,7 @@ struct statistics_status {
     bool        is_rereading;    /* they build blocks from the log */
     bool        is_refilling;    /* as the settings last said, also before a restart */
     uint64_t    hole_messages;   /* ids for which a member is still to be asked */
+    bool        lacks_messages;  /* neither the log nor a member has supplied some readings */
     uint64_t    skipped;         /* the part of the hole that `missed` gets if no member has it */
     uint64_t    missed;          /* messages that were gone before they were counted */
     uint64_t    refused;         /* readings that a limit has kept out since the start */

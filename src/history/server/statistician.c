@@ -684,21 +684,30 @@ name_problem(const struct statistician *x)
 static bool
 awaits_readings(const struct server *s)
 {
-    const struct statistics_status *status = &s->statistician->status;
-    return server_has_others(s) &&
-           (!span_is_empty(status->hole) ||
-            (status->hole_messages > 0 && fetching_state(s) != EXCHANGE_DONE));
+    return server_has_others(s) && s->statistician->status.hole_messages > 0 &&
+           fetching_state(s) != EXCHANGE_DONE;
 }
 
+/* Returns true after damage that no member is going to make good. */
+static bool
+needs_backup(const struct server *s)
+{
+    const struct statistics_status *status = &s->statistician->status;
+    return status->kept_file_count > 0 &&
+           (!server_has_others(s) || (status->lacks_messages && !awaits_readings(s)));
+}
+
+/* Any broker asks a new member for older rows, so those count only after damage. */
 const char *
 server_history_warning(const struct server *s)
 {
+    const struct statistician *x = s->statistician;
     if (!statistician_is_on(s))
         return NULL;
-    if (s->statistician->status.kept_file_count > 0 && !server_has_others(s))
-        return "readings may be missing, because " STATISTICS_FILE
-               " was damaged or lost: 'hearsay status' says how to restore it";
-    if (awaits_readings(s) || s->statistician->history.is_refilling)
+    if (needs_backup(s))
+        return DAMAGE_WARNING;
+    if (awaits_readings(s) || x->history.is_refilling ||
+        (x->status.kept_file_count > 0 && !span_is_empty(x->status.hole)))
         return "readings may be missing, because this broker has not fetched them from the others "
                "yet: ask again when 'hearsay status' shows the statistics as ok";
     return NULL;
@@ -725,11 +734,10 @@ server_statistics_report(const struct server *s)
     r.lag_ms = r.lag > 0 && since_ms != 0 ? (uint64_t)time_max(0, server_wall(s).ms - since_ms) : 0;
     bool is_alone    = !server_has_others(s);
     bool is_lagging  = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
-    bool is_fetching = awaits_readings(s);
+    bool is_fetching = awaits_readings(s) || (!is_alone && !span_is_empty(r.status.hole));
     /* Until each reachable member has made its offer, the broker does not know its hole. */
-    bool is_unsure = x->history.phase != HISTORY_COMPLETE || fetching_state(s) == EXCHANGE_BUSY;
-    bool is_damaged =
-        (r.status.kept_file_count > 0 && is_alone) || !span_is_empty(r.status.damaged);
+    bool is_unsure  = x->history.phase != HISTORY_COMPLETE || fetching_state(s) == EXCHANGE_BUSY;
+    bool is_damaged = needs_backup(s) || !span_is_empty(r.status.damaged);
     warnings_write(s, r.warning, sizeof r.warning);
     r.state = r.problem                                                          ? "paused"
               : x->status.is_repairing                                           ? "repairing"

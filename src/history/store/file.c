@@ -725,6 +725,7 @@ statistics_status(const struct statistics *st)
         .is_refilling    = st->state.is_refilling != 0,
         .skipped         = (uint64_t)st->state.skipped,
         .hole_messages   = ids_size(&st->hole),
+        .lacks_messages  = st->lacking.count > 0,
         .damaged_blocks  = (uint64_t)st->state.damaged_blocks,
         .damaged = span_common((struct span){st->state.damaged_from_ms, st->state.damaged_until_ms},
                                SPAN_ALL),

@@ -426,6 +426,7 @@ statistics_query_is_done(const struct statistics_query *q)
 void
 statistics_query_continue(struct statistics_query *q, struct statistics *st)
 {
+    q->source->fold->has_met_damage |= st->settings.keep_ms > 0 && (!st->db || st->damaged);
     if (!st->db || st->settings.keep_ms == 0) {
         undo_query(q, QUERY_DONE);
         return;
@@ -448,8 +449,10 @@ statistics_query_continue(struct statistics_query *q, struct statistics *st)
     }
     scan_fini(&q->part.scan); /* a query that waits for its turn holds no window */
     source_take_room(q->source, q->ids.cap + q->part.piece_bytes);
-    if (keeper_settle(st) != ERR_OK)
+    if (keeper_settle(st) != ERR_OK) {
         undo_query(q, QUERY_DONE);
+        q->source->fold->has_met_damage = true;
+    }
 }
 
 void

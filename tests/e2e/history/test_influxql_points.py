@@ -168,7 +168,7 @@ def test_series_that_the_condition_leaves_out_still_shape_the_answer(cluster: Cl
             for text in queries:
                 results = ask(http, text)
                 if policy == "autogen" and "year.m" in text:  # only InfluxDB knows that policy yet
-                    assert "policy not found" in results[0].pop("messages")[0]["text"]
+                    assert "reads autogen instead" in results[0].pop("messages")[0]["text"]
                 assert results == ask(reference, text), text
 
 
@@ -274,7 +274,7 @@ def test_a_text_ends_a_number_and_is_a_value_if_it_is_kept(cluster: Cluster) -> 
 def test_only_a_word_ends_a_number(cluster: Cluster, args: list[str]) -> None:
     # Broken if null hides a meter's last value, if a dead sensor keeps its number, or if a name gets an empty tile.
     [broker] = cluster.make(1, args=args)
-    ends = {"null": None, "date": "2026-01-02", "dead": "unavailable", "word": "heat"}
+    ends = {"null": None, "date": "2026-01-02", "dead": "unavailable", "word": "heat", "long": "Error! " * 10}
     publish(broker, [(topic, {"v": v, "n": 1}) for topic, end in ends.items() for v in (7, end)])
     publish(broker, [("name", {"v": "Kitchen plug"}), ("never", {"v": None}), ("unknown", {"v": "unknown"})])
     shown = {"null": 7, "date": 7} | ({"word": "heat", "name": "Kitchen plug"} if args == READINGS else {})
@@ -286,8 +286,8 @@ def test_only_a_word_ends_a_number(cluster: Cluster, args: list[str]) -> None:
 
     for _ in "from the log", "from the blocks":
         assert tiles("last(v)") == tiles("last(v), n") == tiles("last(v)", " fill(0)") == shown
-        assert tiles("last(v)", ", time(1000w)") == {"dead": None, "word": None} | shown
-        assert tiles("last(v), count(v)") == {"dead": None, "word": None} | shown
+        assert tiles("last(v)", ", time(1000w)") == {"dead": None, "word": None, "long": None} | shown
+        assert tiles("last(v), count(v)") == {"dead": None, "word": None, "long": None} | shown
         assert tiles("last(v)", " SLIMIT 2") == dict(sorted(shown.items())[:2])
         with Http(broker.port) as http:
             assert values(http, 'SELECT last(v) FROM "null"') == [7]
