@@ -77,4 +77,8 @@ history_find_fault(struct server *s, const char *broker, struct layer_fault *fau
     if (has_lost || r.status.room >= ROOM_NONE)
         buf_sayf(&fault->sentence, "The statistics of the broker %s have %s: see 'hearsay status'.",
                  broker, has_lost ? "lost readings" : "no room for readings");
+    else if (r.may_need_backup)
+        buf_sayf(&fault->sentence,
+                 "The statistics of the broker %s may have lost readings: see 'hearsay status'.",
+                 broker);
 }

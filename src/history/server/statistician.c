@@ -688,9 +688,10 @@ awaits_readings(const struct server *s)
            fetching_state(s) != EXCHANGE_DONE;
 }
 
-/* Returns true after damage that no member is going to make good. */
+/* Returns true after damage that no member is known to make good.  A member that has only the rows
+ * of some messages, as from version 0.3.0, cannot be told from one that has lost them, too. */
 static bool
-needs_backup(const struct server *s)
+may_need_backup(const struct server *s)
 {
     const struct statistics_status *status = &s->statistician->status;
     return status->kept_file_count > 0 &&
@@ -704,7 +705,7 @@ server_history_warning(const struct server *s)
     const struct statistician *x = s->statistician;
     if (!statistician_is_on(s))
         return NULL;
-    if (needs_backup(s))
+    if (may_need_backup(s))
         return DAMAGE_WARNING;
     if (awaits_readings(s) || x->history.is_refilling ||
         (x->status.kept_file_count > 0 && !span_is_empty(x->status.hole)))
@@ -736,8 +737,10 @@ server_statistics_report(const struct server *s)
     bool is_lagging  = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
     bool is_fetching = awaits_readings(s) || (!is_alone && !span_is_empty(r.status.hole));
     /* Until each reachable member has made its offer, the broker does not know its hole. */
-    bool is_unsure  = x->history.phase != HISTORY_COMPLETE || fetching_state(s) == EXCHANGE_BUSY;
-    bool is_damaged = needs_backup(s) || !span_is_empty(r.status.damaged);
+    bool is_unsure = x->history.phase != HISTORY_COMPLETE || fetching_state(s) == EXCHANGE_BUSY;
+    bool is_damaged =
+        (r.status.kept_file_count > 0 && is_alone) || !span_is_empty(r.status.damaged);
+    r.may_need_backup = may_need_backup(s);
     warnings_write(s, r.warning, sizeof r.warning);
     r.state = r.problem                                                          ? "paused"
               : x->status.is_repairing                                           ? "repairing"

@@ -25,12 +25,13 @@ const char *server_history_problem(const struct server *s);
 const char *server_history_warning(const struct server *s);
 
 struct statistics_report {
-    const char *state;         /* one of those in STATISTICS.md; NULL without statistics */
-    const char *problem;       /* why they pause, or NULL */
-    uint64_t    lag;           /* the messages on disk that they have not counted yet */
-    uint64_t    lag_ms;        /* with a lag, the age of the message that they have counted last */
-    uint64_t    hole_hours;    /* 0 at a broker without peers, since nothing can fill its hole */
-    char        warning[1536]; /* of lowered limits, damage, older members and room, or empty */
+    const char *state;      /* one of those in STATISTICS.md; NULL without statistics */
+    const char *problem;    /* why they pause, or NULL */
+    uint64_t    lag;        /* the messages on disk that they have not counted yet */
+    uint64_t    lag_ms;     /* with a lag, the age of the message that they have counted last */
+    uint64_t    hole_hours; /* 0 at a broker without peers, since nothing can fill its hole */
+    bool        may_need_backup; /* after damage, even if the state is ok */
+    char        warning[1536];   /* of lowered limits, damage, older members and room, or empty */
     struct statistics_status status;
 };
 struct statistics_report server_statistics_report(const struct server *s);
