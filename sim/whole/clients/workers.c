@@ -159,6 +159,7 @@ note_jobs(struct worker *w)
         struct job *job = &w->jobs[w->job_count++];
         job->lease =
             history_add_lease(cast.history, m, w->client, w->broker, (uint32_t)attempt, cast_now());
+        job->lease->asked_at             = (int64_t)c->sent_ms;
         job->lease->ends_with_connection = w->holds;
         job->lease->arrived_at           = is_balanced ? NEVER : 0;
         /* Every other worker is a program that knows no tokens. */

@@ -209,6 +209,7 @@ history_add_lease(struct history *h, struct message *m, struct client *worker, u
                                      .worker       = worker,
                                      .broker       = broker,
                                      .attempt      = attempt,
+                                     .asked_at     = at,
                                      .taken_at     = at,
                                      .released_at  = NEVER,
                                      .renewed_from = at,

@@ -208,7 +208,7 @@ struct lease {
     bool             ends_with_connection, sends_token;
     uint32_t         broker, attempt;
     enum job_result  result;
-    int64_t          taken_at, released_at;
+    int64_t          asked_at, taken_at, released_at; /* the first two: the take and its answer */
     /* The lease has begun anew between these two times; both are `taken_at` without `extend`. */
     int64_t renewed_from, renewed_to;
     /* When and by which broker `done` was answered. */

@@ -115,6 +115,16 @@ check_comeback(struct judge *j, const struct lease *done, uint32_t broker, int64
                       LETTER(done->confirmed_by), SECONDS(since), how, LETTER(broker), SECONDS(at));
 }
 
+/* Returns the earliest time at which the broker can have granted the lease.  A fault of the network
+ * may have held the answer back, even beyond the broker's death. */
+static int64_t
+granted_at(const struct judge *j, const struct lease *l)
+{
+    return timeline_was_path_slow(j->timeline, l->broker, l->worker->site, l->asked_at, l->taken_at)
+               ? l->asked_at
+               : l->taken_at;
+}
+
 static void
 check_stays_done(struct judge *j, const struct message *m)
 {
@@ -122,7 +132,7 @@ check_stays_done(struct judge *j, const struct message *m)
         if (done_at(j, done) == NEVER)
             continue;
         EACH_LINKED(lease, again, done->next)
-            check_comeback(j, done, again->broker, again->taken_at, "handed out");
+            check_comeback(j, done, again->broker, granted_at(j, again), "handed out");
         if (m->dead_letters && judge_has_true_time(j, m->dead_letters))
             check_comeback(j, done, m->dead_letters->origin, m->dead_letters->stored_at,
                            "set aside");

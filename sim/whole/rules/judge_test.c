@@ -1952,6 +1952,40 @@ judge(void (*anomaly)(void), void (*fault)(void), struct verdict *verdict)
     return violated;
 }
 
+enum { SITE_WITHOUT_BROKER = 2 };
+
+static void
+answer_to_early_take_comes_after_done(void)
+{
+    struct message *m = publish(MESSAGE_JOB, 1, T);
+    lease(m, A, T + 3500, T + 3510, JOB_DONE);
+    struct lease *late = lease(m, A, T + 8000, T + 8010, JOB_DONE);
+    late->asked_at     = T;
+    late->worker->site = SITE_WITHOUT_BROKER;
+}
+
+static void
+cut_worker_off(void)
+{
+    history_add_incident(h, &(struct incident){.kind     = INCIDENT_CUT,
+                                               .broker   = A,
+                                               .other    = SITE_WITHOUT_BROKER,
+                                               .began_ms = T,
+                                               .ended_ms = T + 6000});
+}
+
+/* Broken if the checker blames a broker for an answer that the network has held back. */
+static void
+a_lease_may_be_older_than_its_answer(void **state)
+{
+    static struct verdict verdict;
+    (void)state;
+    assert_int_equal(judge(answer_to_early_take_comes_after_done, NULL, &verdict),
+                     RULE_done_job_stays_done);
+    assert_int_equal(judge(answer_to_early_take_comes_after_done, cut_worker_off, &verdict),
+                     RULE_END);
+}
+
 LONG_TEST(each_anomaly_violates_its_rule_unless_its_fault_excuses_it);
 static void
 each_anomaly_violates_its_rule_unless_its_fault_excuses_it(void **state)
@@ -2035,6 +2069,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lease_may_be_older_than_its_answer),
         cmocka_unit_test(each_anomaly_violates_its_rule_unless_its_fault_excuses_it),
         cmocka_unit_test(a_start_does_not_fetch_a_later_change),
         cmocka_unit_test(a_leap_ends_the_delay_of_a_will),

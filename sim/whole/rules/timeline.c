@@ -355,22 +355,37 @@ timeline_after(const struct timeline *t, int64_t from, int64_t ms)
     return at;
 }
 
+static bool
+is_on_path(const struct incident *i, uint32_t broker, uint32_t site)
+{
+    return (i->broker == broker && i->other == site) || (i->broker == site && i->other == broker);
+}
+
+bool
+timeline_was_path_slow(const struct timeline *t, uint32_t broker, uint32_t site, int64_t from,
+                       int64_t to)
+{
+    EACH_ROW(incident, i, t->history, incidents)
+        if (is_kind(i, 1 << INCIDENT_CUT | 1 << INCIDENT_DELAY) && is_on_path(i, broker, site) &&
+            overlaps(t, i, from, to))
+            return true;
+    return false;
+}
+
 bool
 timeline_was_disturbed(const struct timeline *t, uint32_t broker, uint32_t site, int64_t from,
                        int64_t to)
 {
     EACH_ROW(incident, i, t->history, incidents) {
-        bool is_on_path =
-            (i->broker == broker && i->other == site) || (i->broker == site && i->other == broker);
-        bool matters = i->kind == INCIDENT_CUT || i->kind == INCIDENT_DELAY ? is_on_path
-                       : i->kind == INCIDENT_RESET
-                           ? is_on_path || (i->broker == broker && i->other == SITE_OUTSIDE)
-                           : i->broker == broker &&
-                                 is_kind(i, CRASHES | STOPS | DISK_TROUBLES | 1 << INCIDENT_PAUSE);
+        bool matters =
+            i->kind == INCIDENT_RESET
+                ? is_on_path(i, broker, site) || (i->broker == broker && i->other == SITE_OUTSIDE)
+                : i->broker == broker &&
+                      is_kind(i, CRASHES | STOPS | DISK_TROUBLES | 1 << INCIDENT_PAUSE);
         if (matters && overlaps(t, i, from, to))
             return true;
     }
-    return false;
+    return timeline_was_path_slow(t, broker, site, from, to);
 }
 
 int64_t

@@ -76,6 +76,9 @@ bool timeline_was_cloned(const struct timeline *t, uint32_t broker, int64_t from
 /* Were two brokers down at once, or had one lost its disk and another one its memory?  In a
  * cluster of one, the loss of the disk is enough.  What they both knew is then out of reach. */
 bool timeline_were_two_down(const struct timeline *t, int64_t from, int64_t to);
+/* Did a cut or a delay lie between this broker and a client at this site? */
+bool timeline_was_path_slow(const struct timeline *t, uint32_t broker, uint32_t site, int64_t from,
+                            int64_t to);
 /* Could a fault have kept this broker from serving a client at this site? */
 bool timeline_was_disturbed(const struct timeline *t, uint32_t broker, uint32_t site, int64_t from,
                             int64_t to);
