@@ -25,6 +25,7 @@
 enum {
     /* Without NTP, the monotonic clocks of two machines drift apart by about 0.2 s in this time. */
     ANCHOR_RENEWAL_MS = 3600000,
+    ANCHOR_DRIFT_MS   = 400, /* the allowance for that drift */
     /* The loop reads the monotonic clock once for a whole turn, so the wall clock may seem to have
      * jumped ahead by this much.  Such a step needs no anchor, as it only makes messages younger.
      */

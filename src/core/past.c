@@ -15,6 +15,7 @@ past_release(struct past *p)
 {
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
         vector_fini(&p->peer[slot].heads);
+    vector_fini(&p->first_heads);
     vector_fini(&p->heads);
     vector_fini(&p->missing);
     anchors_fini(&p->anchors);
@@ -40,6 +41,7 @@ broker_past(const struct broker *b)
                               .is_behind     = past_is_behind(b),
                               .arrivals      = p->arrivals,
                               .heads         = &p->heads,
+                              .first_heads   = &p->first_heads,
                               .last_lsn      = p->last_lsn,
                               .last_supplied = SUPPLIED_BEFORE + b->supplied.count};
 }
@@ -67,6 +69,8 @@ broker_published_by(const struct broker *b, const struct entry *e)
             announced_ms = (int64_t)peer->announced_at.ms;
     }
     struct anchored_time time = anchors_date(&p->anchors, e->mark, e->wall);
+    if (announced_ms == PAST_NOT)
+        return time.ms == INT64_MAX ? PAST_NOT : time.ms + ANCHOR_DRIFT_MS;
     if (!time.is_exact && is_sane(e->wall) && e->wall.ms - ahead_ms < time.ms)
         time.ms = e->wall.ms - ahead_ms;
     return time.ms < announced_ms - ROUNDING_MS ? time.ms + ROUNDING_MS : announced_ms;
@@ -195,7 +199,8 @@ past_on_heads(struct broker *b, uint32_t link, const struct frame_heads *heads)
         struct mark m = {heads->head[i].stream, heads->head[i].head};
         if (!journal_awaits(&b->journal, m) || vector_raise(&p->heads, m) != ERR_OK)
             continue;
-        CHECK(vector_raise(&peer->heads, m) == ERR_OK && vector_raise(&p->missing, m) == ERR_OK);
+        CHECK(vector_raise(&peer->heads, m) == ERR_OK &&
+              vector_raise(&p->first_heads, m) == ERR_OK && vector_raise(&p->missing, m) == ERR_OK);
     }
 }
 
@@ -251,20 +256,32 @@ is_introduced(const struct broker *b, uint32_t link)
             mono_reached(b->now, b->past.peer[b->link[link].member].awaited_until));
 }
 
-/* Returns true if a linked peer has messages of the past that are not visible here. */
+/* Returns true if a linked peer has messages up to these heads that are not visible here. */
 static bool
-is_fetching(struct broker *b)
+peer_has_more(const struct journal *j, const struct vector *heads)
 {
-    struct vector *missing = &b->past.missing;
-    while (missing->count > 0 && !journal_awaits(&b->journal, missing->at[missing->count - 1]))
-        missing->count--;
-    for (uint32_t i = missing->count; i-- > 0;) {
-        const struct stream *s = journal_find(&b->journal, missing->at[i].stream);
-        if (journal_awaits(&b->journal, missing->at[i]) &&
+    for (uint32_t i = heads->count; i-- > 0;) {
+        const struct stream *s = journal_find(j, heads->at[i].stream);
+        if (journal_awaits(j, heads->at[i]) &&
             (s->held > s->visible || !list_is_empty(&s->lacking)))
             return true;
     }
     return false;
+}
+
+/* The past grows only while a part of the first announcements is missing, so fetching it ends even
+ * under steady traffic. */
+static void
+update_missing(struct broker *b)
+{
+    struct past   *p       = &b->past;
+    struct vector *missing = &p->missing;
+    if (peer_has_more(&b->journal, &p->first_heads)) {
+        gossip_known(&b->journal, &p->heads);
+        CHECK(vector_copy(missing, &p->heads) == ERR_OK);
+    }
+    while (missing->count > 0 && !journal_awaits(&b->journal, missing->at[missing->count - 1]))
+        missing->count--;
 }
 
 /* No HEADS announce the kept messages of a retired stream, or those that were left out of a gap, so
@@ -298,8 +315,9 @@ past_tick(struct broker *b)
         else if (!mono_reached(b->now, p->peer[b->link[i].member].awaited_until))
             phase = PAST_COMPARING;
     }
+    update_missing(b);
     if (phase == PAST_NONE && broker_disk_works(b) &&
-        (is_fetching(b) || (is_in_touch && overruled_are_left(b))))
+        (peer_has_more(&b->journal, &p->missing) || (is_in_touch && overruled_are_left(b))))
         phase = PAST_FETCHING;
     bool catches_up = phase == PAST_NONE && is_in_touch && !p->has_caught_up;
     p->arrivals += catches_up || (phase == PAST_NONE && p->phase != PAST_NONE);

@@ -9,10 +9,12 @@
  * clients have to be served.  This module has no such timeout, and holds back no client.
  *
  * The *past* consists of the messages that the broker lacks when a member announces its heads for
- * the first time since this process started.  Messages that arrive after a later network cut are
- * not part of it.  The broker is *behind* until it has a link to a peer whose records it has
- * compared, and no linked peer has more of the past.  A broker that starts with a log and knows no
- * other member is not behind.  A broker that starts empty is, since a peer may yet dial it.
+ * the first time since this process started.  Fetching them may take hours, and newer messages wait
+ * behind them, so those that peers announce meanwhile belong to the past as well.  Messages that
+ * arrive after a later network cut do not.  The broker is *behind* until it has a link to a peer
+ * whose records it has compared, and no linked peer has more of the past.  A broker that starts
+ * with a log and knows no other member is not behind.  A broker that starts empty is, since a peer
+ * may yet dial it.
  *
  * Ages.  A subscription may begin before there is any link, so a part of the past may be younger
  * than it.  No wall clock can decide that, because a Raspberry Pi boots with the time of its
@@ -23,7 +25,8 @@
  * before its start.  That bound is enough for a subscription that began after that start.  For the
  * rest, the CLOCKS frame has the peer's wall clock, which is compared with the time in the message.
  * If the peers' clocks differ, the one by which the message is youngest counts, since a needless
- * message does less harm than a missing one.
+ * message does less harm than a missing one.  For the same reason, a message that is newer than the
+ * first announcements is dated by the anchors alone, with an allowance for the drift of the clocks.
  *
  * Stamps.  Among the retained messages of a topic, the highest Lamport time wins, and the clock of
  * a broker that is behind is too low.  So CLOCKS also has the sender's highest stamp.  A broker
@@ -51,9 +54,10 @@ struct past_peer {
 struct past {
     struct past_peer peer[MEMBERS_MAX];  /* by slot in the roster */
     uint32_t         greeted, announced; /* a bit for each slot */
-    struct vector    heads;              /* the heads of all peers */
-    struct vector    missing;            /* the same, without some that are visible by now */
-    uint64_t         last_lsn;           /* the log has no message of the past after this lsn */
+    struct vector    first_heads;        /* of the first announcements of all peers */
+    struct vector    heads;    /* also covers the messages that have waited behind those */
+    struct vector    missing;  /* the same, without some that are visible by now */
+    uint64_t         last_lsn; /* the log has no message of the past after this lsn */
     struct anchors   anchors;
     enum past_phase  phase;
     uint64_t         arrivals;       /* see struct past_view */

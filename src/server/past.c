@@ -12,7 +12,8 @@ server_past(const struct server *s)
 {
     static const struct vector none = {0};
     if (!server_broker(s))
-        return (struct past_view){.heads = &none, .last_supplied = SUPPLIED_BEFORE};
+        return (struct past_view){
+            .heads = &none, .first_heads = &none, .last_supplied = SUPPLIED_BEFORE};
     struct past_view view = broker_past(server_broker(s));
     if (view.phase == PAST_NONE && view.arrivals != s->lifecycle.past_arrivals)
         view.phase = PAST_FETCHING;

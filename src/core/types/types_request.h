@@ -107,6 +107,7 @@ struct past_view {
     bool            is_behind;  /* the broker has not caught up with any peer */
     uint64_t        arrivals;   /* rises when a part of the past has arrived, or `is_behind` ends */
     const struct vector *heads; /* covers the past; borrowed */
+    const struct vector *first_heads;   /* covers the first announcements; borrowed */
     uint64_t             last_lsn;      /* the log has no message of the past after this lsn */
     uint64_t             last_supplied; /* the highest position of a supplied message */
 };

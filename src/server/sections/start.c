@@ -234,7 +234,7 @@ start_read(const struct server *s, uint64_t subject, bool is_new, struct start *
         vector_fini(&end);
     }
     if (!start->has_rival && start_may_settle(s)) {
-        raise_unclaimed(s, subject, &start->cursor, server_past(s).heads);
+        raise_unclaimed(s, subject, &start->cursor, server_past(s).first_heads);
         start->stamp = server_visible_stamp(s);
     }
 }
@@ -267,7 +267,7 @@ start_raise_cursor(const struct server *s, struct vector *cursor, const struct v
 bool
 start_is_from_past(const struct server *s, const struct record *r)
 {
-    return server_broker(s) && (vector_has(server_past(s).heads, r->mark) ||
+    return server_broker(s) && (vector_has(server_past(s).first_heads, r->mark) ||
                                 !journal_find(broker_journal(server_broker(s)), r->mark.stream));
 }
 

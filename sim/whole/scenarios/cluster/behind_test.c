@@ -46,6 +46,18 @@ replace_disk_in_a_cut(void)
     start_broker(B);
 }
 
+/* B comes back with a new disk, has met A, and needs about 15 s more to fetch the past. */
+static void
+begin_slow_fetch(void)
+{
+    for (int i = 0; i < 100; i++)
+        post(A, "bulk", text_of("%02000d", i));
+    replace_disk_in_a_cut();
+    net_heal_all();
+    net_narrow(A, B, 10000);
+    world_run_for(7000);
+}
+
 static void
 meet(void)
 {
@@ -253,6 +265,33 @@ SCENARIO(a_second_peer_repeats_no_skipped_state)
     world_run_for(SETTLE_MS);
     meet();
     expect_text(payloads(gate), "open on");
+}
+
+/* Returns a client of B that subscribes after two messages, while they wait behind the past. */
+static struct actor *
+subscribe_while_b_fetches(const char *filter)
+{
+    start_cluster(2);
+    begin_slow_fetch();
+    post(A, "t", "command");
+    retain(A, "t", "state");
+    world_run_for(5000);
+    struct actor *gate = subscribe_at_b(filter);
+    acknowledges(gate, true);
+    post(A, "t", "new");
+    world_run_for(3 * SETTLE_MS);
+    return gate;
+}
+
+/* A gate would carry out the commands of the hours in which its broker has fetched the past. */
+SCENARIO(messages_that_wait_behind_the_past_are_old_too)
+{
+    expect_text(payloads(subscribe_while_b_fetches("t")), "new state");
+}
+
+SCENARIO(the_last_messages_include_those_that_wait_behind_the_past)
+{
+    expect_text(payloads(subscribe_while_b_fetches("$last/2/t")), "state new");
 }
 
 /* Returns a client of the empty broker B that has not yet taken B's own retained messages. */
@@ -574,6 +613,17 @@ SCENARIO(an_empty_broker_neither_skips_nor_repeats)
     expect_sent("1 2");
     post(A, "t", "3");
     expect_sent("1 2 3");
+}
+
+/* Hook and bridge would begin after a message that was published while they existed. */
+SCENARIO(new_sections_get_the_messages_that_wait_behind_the_past)
+{
+    start_site();
+    machine_set_sections(B, sections());
+    begin_slow_fetch();
+    post(A, "t", "1");
+    world_run_for(3 * SETTLE_MS);
+    expect_sent("1");
 }
 
 /* The second start would begin after the message that the first process has accepted. */
