@@ -74,6 +74,7 @@ struct http_client {
 
 struct transfer {
     struct list        link;
+    struct loop       *loop;
     CURL              *easy;
     struct curl_slist *headers;
     X509_STORE        *authorities; /* a reference, or NULL */
@@ -126,13 +127,23 @@ http_client_load(void)
 
 /* ---- one request ---- */
 
+/* The process may have stalled within this turn, even in the middle of a TLS handshake. */
+static bool
+is_outdated_now(const struct transfer *t)
+{
+    if (!t->is_outdated)
+        return false;
+    loop_update_now(t->loop);
+    return t->is_outdated(t->ctx);
+}
+
 /* NOLINTBEGIN(readability-non-const-parameter): libcurl prescribes these types */
 static int
 on_connected(void *ctx, char *far_ip, char *near_ip, int far_port, int near_port)
 {
     struct transfer *t = ctx;
     (void)far_ip, (void)near_ip, (void)far_port, (void)near_port;
-    if (t->is_outdated && t->is_outdated(t->ctx))
+    if (is_outdated_now(t))
         return CURL_PREREQFUNC_ABORT;
     t->was_sent = true;
     return CURL_PREREQFUNC_OK;
@@ -249,6 +260,7 @@ http_client_send(struct http_client *client, const struct http_client_request *r
     CURL            *easy = curl.easy_init();
     struct transfer *t    = mem_new(sizeof *t);
     CHECK(easy && request->timeout_ms > 0);
+    t->loop           = client->loop;
     t->easy           = easy;
     t->headers        = make_header_list(request->headers);
     t->body_bytes_max = request->answer_bytes_max;
@@ -373,9 +385,9 @@ withdraw_outdated_uploads(struct http_client *client)
     {
         struct transfer *t          = LIST_OF(node, struct transfer, link);
         curl_off_t       sent_bytes = 0;
-        if (t->was_sent && t->is_outdated && t->is_outdated(t->ctx) &&
+        if (t->was_sent &&
             curl.easy_getinfo(t->easy, CURLINFO_SIZE_UPLOAD_T, &sent_bytes) == CURLE_OK &&
-            (size_t)sent_bytes < t->upload_bytes)
+            (size_t)sent_bytes < t->upload_bytes && is_outdated_now(t))
             finish_transfer(client, t->easy, CURLE_ABORTED_BY_CALLBACK);
     }
 }

@@ -45,7 +45,8 @@ struct http_client_request {
     /* Called once, and never from within http_client_send().  The answer is valid during the call.
      * The callback may send further requests, but must not free the client. */
     void (*on_answer)(void *ctx, const struct http_client_answer *answer);
-    /* Optional.  If it returns true, a request that has not left completely goes no further. */
+    /* Optional.  If it returns true, a request that has not left completely goes no further.
+     * loop_now() is up to date during the call. */
     bool (*is_outdated)(void *ctx);
     void *ctx;
 };

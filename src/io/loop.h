@@ -27,7 +27,7 @@ void loop_step(struct loop *l);
 
 /* Refreshed once a turn. */
 struct mono loop_now(const struct loop *l);
-/* Reads the clock for loop_now().  Call it after slow work before the loop runs. */
+/* Reads the clock for loop_now().  Call it where the time of the turn's beginning will not do. */
 void loop_update_now(struct loop *l);
 
 typedef void loop_hook(void *ctx);
