@@ -57,17 +57,19 @@ function resultRow(source) {
     make("span", "note", source.remark ?? "")));
 }
 
+/** Resolves with the series that this search has found, even if a newer search has taken over the list. */
 async function runSearch() {
   const own = ++serial;
   searched = devices;
   clearTimeout(typing);
   const answer = await findSeries(search.value).catch(problem => ({sources: [], problem: problem.message}));
-  if (own !== serial) return;
+  if (own !== serial) return answer.sources;
   found = answer.sources;
   results.replaceChildren(...found.map(resultRow));
   note.textContent = answer.problem ?? (answer.hasMore ? `These are some of ${count(answer.total)} series. Type more words to find the others.` :
     found.length > 0 ? "" : search.value.trim() ? "No series matches your search." : "No numeric values have been published yet.");
   paintChecks();
+  return found;
 }
 
 /** Renews the values in the list, and leaves its rows and the focus as they are. */
@@ -97,8 +99,8 @@ search.addEventListener("input", () => {
 });
 search.form.addEventListener("submit", async event => {
   event.preventDefault();
-  await runSearch();
-  if (found.length > 0 && indexOf(found[0]) < 0) toggle(found[0]);
+  const [best] = await runSearch();
+  if (best && indexOf(best) < 0) toggle(best);
   search.select();
 });
 find("chart-csv").addEventListener("click", () => chart.saveCsv());

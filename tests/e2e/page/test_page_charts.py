@@ -55,6 +55,22 @@ def test_the_chart_of_a_topic(cluster, tmp_path):
         assert page("return complaints") == []
 
 
+@pytest.mark.ci
+def test_enter_adds_its_own_result_if_another_search_begins(cluster):
+    """Broken if Enter adds nothing, or the result of an earlier search, while the broker is slow to answer."""
+    [broker] = cluster.make(1, args=STATISTICS)
+    charts.publish(broker, [("home/room", {"temperature": 20, "humidity": 50}, charts.midnight(1))])
+    with Page(broker.url("/#charts")) as page:
+        page.fill("#find-series", "temp")
+        page.wait("#series-found li:only-child", "Temperature")
+        page("""await page.route('**/*', route => setTimeout(() => route.continue().catch(() => {}), 1000));
+                await page.fill('#find-series', 'humid');
+                await page.keyboard.press('Enter');
+                await page.keyboard.type('i')""")
+        page.wait("#chart-sources li")
+        assert page.texts("#chart-sources li > span") == ["home/room › Humidity"]
+
+
 @pytest.mark.long
 def test_series_are_found_overlaid_and_saved(cluster):
     """Broken if a series is missing or unnamed, the cursor skips one, the URL loses one, or a spreadsheet would run a name."""
