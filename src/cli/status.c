@@ -450,7 +450,7 @@ show(struct hearsay *h, bool json, bool clear)
         putchar('\n');
     }
     if (view_has_text(&all, "disk", STR("hanging")))
-        return -1; /* the broker cannot list its topics then */
+        return -1; /* the broker would refuse to list its topics, or wait for the disk */
     const struct hearsay_pair param[] = {{"limit", "10"}, {"early", "1"}};
     code                              = view_ask_with(&all, h, NAME, "/topics", param, 2, false);
     if (code < 0)

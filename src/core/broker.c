@@ -155,9 +155,9 @@ on_publish(struct broker *b, const struct fact *f)
         .topic = f->publish.topic, .headers = f->publish.headers, .body = f->publish.body};
     if (b->stopping)
         return ERR_REFUSED;
-    bool stored = rules_apply(&b->rules, &m) || f->publish.keep || headers_have_retain(m.headers);
-    bool bypasses_disk =
-        stored && f->publish.is_deferred && !broker_disk_works(b) && unstored_mark(b, &m);
+    bool stored   = rules_apply(&b->rules, &m) || f->publish.keep || headers_have_retain(m.headers);
+    bool may_wait = f->publish.bypasses_hang ? broker_is_disk_healthy(b) : broker_disk_works(b);
+    bool bypasses_disk = stored && f->publish.is_deferred && !may_wait && unstored_mark(b, &m);
     stored &= !bypasses_disk;
     b->answer.live = !stored;
     if (!stored && f->publish.after_serial > b->answered)
@@ -658,11 +658,15 @@ on_room(struct broker *b, const struct fact *f)
 {
     gossip_room(&b->gossip, f->room.too_large > 0 ? f->room.too_large : SIZE_MAX, b->now);
     b->deferral.is_disk_scarce = f->room.is_scarce;
-    b->disk_hangs              = f->room.hangs;
-    bool has_room              = f->room.enough && !f->room.hangs;
-    if (b->has_room == has_room)
+    if (b->disk_hangs != f->room.hangs) {
+        b->disk_hangs = f->room.hangs;
+        gossip_set_hanging(&b->gossip, b->disk_hangs);
+        unstored_on_disk(b);
+        readiness_tell(b);
+    }
+    if (b->has_room == f->room.enough)
         return ERR_OK;
-    b->has_room = has_room;
+    b->has_room = f->room.enough;
     tell_disk(b);
     if (!b->has_room && b->commits.own == 0)
         refuse_queue(b);

@@ -58,7 +58,7 @@ enum fact_kind {
     FACT_FORGET,     /* the operator removes a member; out: OK, NOTFOUND, INVALID (self) */
     FACT_IDLE,       /* nothing was stored for a while: memory is given back */
     FACT_RETAINED,   /* a step of retention is on disk */
-    FACT_ROOM,       /* free disk fell below the reserve, the disk hangs, or that is over */
+    FACT_ROOM,       /* the disk is short of room, or hangs, or that is over */
     FACT_OPTIONS,    /* the operator changed what can change */
     FACT_TAKE,       /* a client connected; out: see struct client_connected */
     FACT_TAKE_DROP,  /* it left, before or after TAKEN */
@@ -80,8 +80,9 @@ struct fact {
             uint64_t    stamp;                /* the client's Lamport time; 0: none */
             bool        keep;                 /* stored, whatever the rules say of its topic */
             bool        has_sequel;           /* the next publish belongs into the same batch */
-            struct buf *memory;      /* NULL, or where `body` lies: taken over if that is long */
-            bool        is_deferred; /* nobody waits for the disk: see log/commits.h */
+            struct buf *memory;        /* NULL, or where `body` lies: taken over if that is long */
+            bool        is_deferred;   /* nobody waits for the disk: see log/commits.h */
+            bool        bypasses_hang; /* if deferred: it treats a hanging disk as a full one */
             /* These two matter only if the message turns out to be live (broker_live.c).  It gets
              * BUSY until the stored publish `after_serial` is answered.  It follows the stored
              * messages `after`, which is borrowed, and NULL if the connection has none. */
@@ -168,10 +169,10 @@ struct fact {
         const struct retained       *retained;  /* borrowed */
         const struct broker_options *options;   /* borrowed */
         struct {
-            bool   enough;
+            bool   enough;    /* also false if a broker whose disk hangs gives way to a member */
             size_t too_large; /* texts of so many bytes and more do not fit; 0: all do */
             bool   is_scarce; /* little more than the reserve is free */
-            bool   hangs;     /* commits do not end, which has the effects of a full disk */
+            bool   hangs;     /* commits do not end, so the broker tells its peers that it is ill */
         } room;
         struct {
             struct str filter; /* valid; empty: any message */
@@ -321,6 +322,9 @@ bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CA
 bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */
 bool broker_disk_works(const struct broker *b); /* and has room; else no publishes and no pulls */
 bool broker_is_drained(const struct broker *b); /* nothing of ours waits for the store */
+/* Returns what peers and operators are told: the disk works, has room, and does not hang. */
+bool         broker_is_disk_healthy(const struct broker *b);
+enum standby broker_standby(const struct broker *b, struct mono now);
 
 /* Is a commit of deferred messages due, which the caller's own housekeeping can join? */
 bool broker_is_commit_due(const struct broker *b, struct mono now);

@@ -165,7 +165,7 @@ struct broker {
     bool                  disk_works, probing, saving_members, stopping, said_goodbye;
     bool                  made_last_probe;
     bool                  has_room;             /* FACT_ROOM; publishes and batches in want both */
-    bool                  disk_hangs;           /* that is why `has_room` is false */
+    bool                  disk_hangs;           /* FACT_ROOM; publishes wait if `has_room` */
     bool                  is_full;              /* that is why the disk does not work */
     uint64_t              answered;             /* serial of the last stored publish that was */
     uint64_t              live_published;       /* messages */

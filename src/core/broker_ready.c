@@ -126,6 +126,28 @@ find_able_peers(const struct broker *b, struct mono now)
     return view.reachable & view.able & ~(1u << ROSTER_SELF);
 }
 
+enum standby
+broker_standby(const struct broker *b, struct mono now)
+{
+    const uint32_t       able = find_able_peers(b, now);
+    const struct stream *s;
+    for (uint32_t at = 0; able != 0 && (s = pool_next(&b->journal.streams, &at));)
+        for (uint32_t rest = able; rest != 0; rest &= rest - 1)
+            if (stream_durable_at(s, (uint32_t)__builtin_ctz(rest)) > s->durable)
+                return STANDBY_AHEAD;
+    return able != 0 ? STANDBY_ABLE : STANDBY_NONE;
+}
+
+/* A load balancer cuts the clients of a broker that is not ready.  So a hanging disk is a reason
+ * only if they can do better: at the member to which this broker has given way, or perhaps at one
+ * that it cannot reach. */
+static bool
+should_clients_leave_hanging_disk(const struct broker *b, struct mono now)
+{
+    return b->disk_hangs && (!broker_disk_works(b) || (roster_members(&b->roster) &
+                                                       ~roster_reachable(&b->roster, now)) != 0);
+}
+
 /* Two brokers that are behind each other both stay able, because neither would do better.  So do
  * brokers that lack the same messages: the sender's uplink is then the bottleneck, and the
  * cluster's work should not move behind it. */
@@ -140,7 +162,8 @@ is_behind_able_peer(const struct broker *b, struct mono now)
 void
 readiness_tell(struct broker *b)
 {
-    roster_disk(&b->roster, b->ready.is_ready && can_publish(b) && !is_behind_able_peer(b, b->now));
+    roster_disk(&b->roster, b->ready.is_ready && can_publish(b) && !b->disk_hangs &&
+                                !is_behind_able_peer(b, b->now));
 }
 
 static void
@@ -165,7 +188,7 @@ enum illness
 broker_illness(const struct broker *b, uint8_t slot)
 {
     uint32_t link = link_of(b, slot);
-    if (slot == ROSTER_SELF ? !broker_disk_works(b)
+    if (slot == ROSTER_SELF ? !broker_is_disk_healthy(b)
                             : link < LINKS_MAX && b->gossip.link[link].their_flags & HEADS_NO_STORE)
         return ILLNESS_NO_STORE;
     return b->lag.behind >> slot & 1 ? ILLNESS_BEHIND : ILLNESS_NONE;
@@ -187,7 +210,7 @@ find_readiness(const struct broker *b, struct mono now)
     /* Disk problems are reported first, because missing messages cannot be stored without a
      * disk. */
     uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
-    if (b->disk_hangs || (!b->disk_works && !b->is_full))
+    if (should_clients_leave_hanging_disk(b, now) || (!b->disk_works && !b->is_full))
         return (struct readiness){.kind = READINESS_DISK, .missing = missing};
     if (!broker_disk_works(b) && (!b->ready.is_ready || find_able_peers(b, now) != 0))
         return (struct readiness){.kind = READINESS_FULL, .missing = missing};
@@ -207,7 +230,7 @@ broker_readiness(const struct broker *b, struct mono now)
     r.has_caught_up     = b->ready.is_ready;
     r.stream_problem    = b->stream_problem;
     r.holds_publishes   = log_is_recovering(b);
-    r.accepts_publishes = !b->stopping && can_publish(b);
+    r.accepts_publishes = !b->stopping && can_publish(b) && r.kind != READINESS_DISK;
     r.disk_hangs        = b->disk_hangs;
     r.is_relieved =
         broker_disk_works(b) ? is_behind_able_peer(b, now) : find_able_peers(b, now) != 0;
@@ -245,7 +268,7 @@ are_all_members_linked(const struct broker *b)
         if (m && (!m->linked || mono_reached(b->now, m->heard_until)))
             return false;
     }
-    return b->ready.is_ready && !b->ready.is_nameless && broker_disk_works(b) &&
+    return b->ready.is_ready && !b->ready.is_nameless && broker_is_disk_healthy(b) &&
            have_all_announced(&b->gossip);
 }
 

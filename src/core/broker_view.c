@@ -89,6 +89,12 @@ broker_disk_works(const struct broker *b)
 }
 
 bool
+broker_is_disk_healthy(const struct broker *b)
+{
+    return broker_disk_works(b) && !b->disk_hangs;
+}
+
+bool
 broker_is_drained(const struct broker *b)
 {
     return b->own.queue.count == 0 && b->commits.own == 0 && !unstored_copies_delay_stop(b) &&

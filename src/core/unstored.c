@@ -54,6 +54,8 @@ unstored_mark(struct broker *b, struct msg *m)
 void
 unstored_count(struct broker *b, uint32_t count)
 {
+    if (broker_disk_works(b)) /* only the broker's own alarm bypasses such a disk */
+        return;
     if (!b->unstored.is_logged)
         tracef(TRACE_WARN,
                "QoS 0 messages are delivered without being stored, until the disk takes "
@@ -191,7 +193,7 @@ void
 unstored_on_disk(struct broker *b)
 {
     struct unstored *u = &b->unstored;
-    if (!broker_disk_works(b))
+    if (!broker_is_disk_healthy(b))
         return;
     u->is_logged       = false;
     u->copies.check_at = b->now;

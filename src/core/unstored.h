@@ -87,7 +87,7 @@ void unstored_on_push(struct broker *b, const struct batch *batch, uint8_t membe
 void unstored_on_failed(struct broker *b, const struct pending *p);
 /* A batch has become visible, or the message of a LATEST is stored. */
 void unstored_on_visible(struct broker *b, const struct batch *batch);
-/* The result of broker_disk_works() may have changed. */
+/* The result of broker_is_disk_healthy() may have changed. */
 void unstored_on_disk(struct broker *b);
 
 #endif

@@ -166,7 +166,8 @@ static bool
 may_store(const struct broker *b)
 {
     const struct stream *s = find_stream(b);
-    return broker_disk_works(b) && (b->stopping ? !s || s->visible == s->held : has_caught_up(b));
+    return broker_is_disk_healthy(b) &&
+           (b->stopping ? !s || s->visible == s->held : has_caught_up(b));
 }
 
 void
@@ -216,7 +217,7 @@ bool
 unstored_copies_delay_stop(const struct broker *b)
 {
     const struct unstored *u = &b->unstored;
-    if (!b->stopping || b->said_goodbye || !broker_disk_works(b) ||
+    if (!b->stopping || b->said_goodbye || !broker_is_disk_healthy(b) ||
         mono_reached(b->now, u->copies.stop_by))
         return false;
     const struct stream *s = find_stream(b);

@@ -61,7 +61,7 @@ cluster_member_health(const struct cluster_member *m)
  * before the next server_cluster(). */
 struct cluster_view {
     struct readiness ready;
-    bool             disk_works; /* the disk accepts writes and has room */
+    bool             disk_works; /* the disk accepts writes, has room, and does not hang */
     /* `lamport` is this broker's Lamport clock, and `stamp` the highest Lamport time on disk. */
     uint64_t lamport, stamp;
     /* Number of messages that peers have announced and this broker lacks. */

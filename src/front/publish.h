@@ -60,6 +60,8 @@ struct publish_args {
      * on disk (core/log/commits.h).  Its headers must say QoS 0.  With `keep` or a key, the message
      * is stored first all the same. */
     bool is_deferred;
+    /* A deferred message does not wait for a hanging disk, but bypasses it (core/unstored.h). */
+    bool bypasses_hang;
     bool is_delayed; /* this record holds a client's delayed message, and counts for its rate */
     /* The message may repeat one that only peers have so far, which the front itself would
      * recognise.  The result is BUSY until this broker has stored the messages that peers have

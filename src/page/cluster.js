@@ -15,6 +15,7 @@ export function judgeBrokers(c) {
   const gone = c.members.filter(m => !m.reachable && !m.away);
   const silent = gone.filter(m => m.heard_ms !== null).map(m => m.heard_ms / 1000);
   if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
+  if (c.disk === "hanging") return ["bad", `The disk of ${name} is hanging: it stores no publishes`];
   if (c.disk !== "ok") return ["bad", `The disk of ${name} is ${c.disk}: it refuses publishes`];
   const down = c.engine?.streams.filter(stream => !stream.up) ?? [];
   if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];

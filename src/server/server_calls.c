@@ -37,18 +37,19 @@ is_too_early(const struct server *s, const struct publish_args *args)
 static struct fact_answer
 publish(struct server *s, struct conn *c, const struct publish_args *args, struct asker asker)
 {
-    struct fact fact          = {.kind = FACT_PUBLISH};
-    fact.publish.topic        = args->topic;
-    fact.publish.headers      = args->headers;
-    fact.publish.body         = args->body;
-    fact.publish.stamp        = args->stamp;
-    fact.publish.keep         = args->keep;
-    fact.publish.has_sequel   = args->has_sequel;
-    fact.publish.memory       = args->memory;
-    fact.publish.is_deferred  = args->is_deferred && (args->key.n == 0 || args->is_bridged);
-    fact.publish.after        = c ? order_after(c) : NULL;
-    fact.publish.after_serial = c ? c->serial : 0;
-    s->embedded->asking       = asker;
+    struct fact fact           = {.kind = FACT_PUBLISH};
+    fact.publish.topic         = args->topic;
+    fact.publish.headers       = args->headers;
+    fact.publish.body          = args->body;
+    fact.publish.stamp         = args->stamp;
+    fact.publish.keep          = args->keep;
+    fact.publish.has_sequel    = args->has_sequel;
+    fact.publish.memory        = args->memory;
+    fact.publish.is_deferred   = args->is_deferred && (args->key.n == 0 || args->is_bridged);
+    fact.publish.bypasses_hang = args->bypasses_hang;
+    fact.publish.after         = c ? order_after(c) : NULL;
+    fact.publish.after_serial  = c ? c->serial : 0;
+    s->embedded->asking        = asker;
     return server_step(s, &fact);
 }
 

@@ -343,11 +343,12 @@ publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
              reasons, (unsigned long long)r->cause.lamport, (unsigned long long)r->cause.stream,
              (unsigned long long)r->state.lamport, (unsigned long long)r->state.stream,
              (unsigned long long)a->deletions_version);
-    const struct publish_args args = {.topic       = buf_str(&a->topic),
-                                      .headers     = buf_str(&a->headers),
-                                      .body        = buf_str(&a->body),
-                                      .key         = a->is_disk_full ? STR("") : str_of(key),
-                                      .is_deferred = a->is_disk_full};
+    const struct publish_args args = {.topic         = buf_str(&a->topic),
+                                      .headers       = buf_str(&a->headers),
+                                      .body          = buf_str(&a->body),
+                                      .key           = a->is_disk_full ? STR("") : str_of(key),
+                                      .is_deferred   = a->is_disk_full,
+                                      .bypasses_hang = a->is_disk_full};
     if (a->publish(a->ctx, &args) != ERR_OK)
         return;
     r->unread_count++;

@@ -40,12 +40,19 @@ give_reading(struct server *s, struct automaton *a, struct str subject, struct s
         automaton_take(a, &e, OCCASION_ARRIVAL);
 }
 
+bool
+self_alarm_is(const struct server *s, const struct automaton *a)
+{
+    return s->config->self_alarms && a->kind == &alarm_kind &&
+           strcmp(a->name, SELF_ALARM_NAME) == 0;
+}
+
 void
 self_alarm_feed(struct server *s, struct automaton *a)
 {
     struct buf lines = {0}, sought = {0};
     size_t     at = 0;
-    if (!s->config->self_alarms || a->kind != &alarm_kind || strcmp(a->name, SELF_ALARM_NAME) != 0)
+    if (!self_alarm_is(s, a))
         return;
     buf_sayf(&lines, "\n");
     troubles_list_all(s, &lines);

@@ -18,6 +18,7 @@ struct server;
  * `problem`, if the file has an alarm of that name. */
 MUST_USE enum err self_alarm_add(const struct server *s, struct config_sections *all,
                                  struct buf *problem);
+bool              self_alarm_is(const struct server *s, const struct automaton *a);
 /* Gives the alarm a reading for each subject.  Does nothing for any other automaton. */
 void self_alarm_feed(struct server *s, struct automaton *a);
 

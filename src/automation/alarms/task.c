@@ -144,7 +144,7 @@ may_step(struct section_task *t, uint32_t *steps)
 {
     if (t->refusal != ERR_OK)
         return false;
-    bool has_room = t->server->engine->can_publish(t->server) ||
+    bool has_room = t->server->engine->can_publish(t->server) || t->automaton->is_disk_full ||
                     !server_services(t->server)->can_store(t->server);
     if (has_room && ++*steps <= STEPS_MAX)
         return true;
@@ -669,7 +669,8 @@ follow_deletions(struct section_task *t)
         begin_recalling(t);
 }
 
-/* An alarm holds states back while it is muted or the disk is full. */
+/* An alarm holds states back while it is muted or the disk is full.  The broker's own alarm treats
+ * a hanging disk in the same way, even while readings wait for it, because it has to report it. */
 static void
 follow_mutes_and_disk(struct section_task *t, bool is_tick)
 {
@@ -683,6 +684,7 @@ follow_mutes_and_disk(struct section_task *t, bool is_tick)
                    BLINDNESS_FULL_DISK);
         t->warning_at = mono_after(server_now(t->server), WARNING_MS);
     }
+    is_full |= self_alarm_is(t->server, a) && server_readiness(t->server).disk_hangs;
     if (t->phase == PHASE_RUNNING && (is_full != a->is_disk_full || version != t->mutes_version))
         a->kind->begin(a, &t->uptime);
     a->is_disk_full  = is_full;
@@ -855,7 +857,8 @@ task_report(const struct section_task *t, struct connector_report *report)
     report->sent += t->sent_count;
     report->removed += t->removed_count;
     const char *obstacle = find_obstacle(t);
-    if (!obstacle && t->automaton->is_disk_full)
+    if (!obstacle && t->automaton->is_disk_full &&
+        !server_services(t->server)->can_store(t->server))
         obstacle = BLINDNESS_FULL_DISK;
     if (!obstacle && t->blindness.reason[0] != '\0')
         obstacle = t->blindness.reason;

@@ -150,6 +150,13 @@ define_group(struct hook *h, bool is_new)
                        mono_after(server_now(h->server), DEFINE_MS));
 }
 
+/* A hook does not wait for a hanging disk, since it has to post the alarm about that disk. */
+static bool
+lacks_disk(const struct server *s)
+{
+    return !server_services(s)->can_store(s) || server_readiness(s).disk_hangs;
+}
+
 static const char *
 find_obstacle(const struct hook *h, const struct group *g)
 {
@@ -166,7 +173,7 @@ find_obstacle(const struct hook *h, const struct group *g)
                "upgrade that broker";
     if (s->facts.engine.lacks[FEATURE_GROUPS])
         return s->facts.engine.lacks[FEATURE_GROUPS];
-    if (!server_services(s)->can_store(s))
+    if (lacks_disk(s))
         return s->engine != &engine_embedded
                    ? "the NATS servers cannot store its progress: see 'hearsay status'"
                    : "the disk is full, fails or hangs, so its progress cannot be stored: check "
@@ -217,7 +224,7 @@ prepare_group(struct hook *h)
     }
     h->obstacle = obstacle;
     if (obstacle)
-        return runs_here && !server_services(s)->can_store(s) ? DUTY_NO_DISK : DUTY_GIVE_UP;
+        return runs_here && lacks_disk(s) ? DUTY_NO_DISK : DUTY_GIVE_UP;
 
     if (g && matches_section(h, g)) {
         loop_timer_stop(s->loop, &h->define_timer);

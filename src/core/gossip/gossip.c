@@ -363,12 +363,20 @@ gossip_disk(struct gossip *g, struct journal *j, bool works, struct mono now)
     }
 }
 
+void
+gossip_set_hanging(struct gossip *g, bool hangs)
+{
+    g->disk_hangs = hangs;
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        g->link[i].heads_now = true;
+}
+
 static uint8_t
 flags_for(const struct gossip *g, const struct gossip_link *l)
 {
     return (uint8_t)((g->catching_up ? HEADS_CATCHING_UP : 0) |
-                     (g->disk_works ? 0 : HEADS_NO_STORE) | (l->heads_full ? HEADS_FULL : 0) |
-                     (long_comes_later(g, l) ? HEADS_LATER : 0));
+                     (g->disk_works && !g->disk_hangs ? 0 : HEADS_NO_STORE) |
+                     (l->heads_full ? HEADS_FULL : 0) | (long_comes_later(g, l) ? HEADS_LATER : 0));
 }
 
 static struct head

@@ -146,6 +146,8 @@ void gossip_look_for_bare(struct gossip *g, struct journal *j, uint64_t from);
 void gossip_changed(struct gossip *g, struct mono now);
 /* The disk failed: nothing is asked for until it works. */
 void gossip_disk(struct gossip *g, struct journal *j, bool works, struct mono now);
+/* Peers are told that a hanging disk cannot store, although their batches may wait for it. */
+void gossip_set_hanging(struct gossip *g, bool hangs);
 /* Texts of so many bytes and more do not fit on it now; SIZE_MAX: all do. */
 void gossip_room(struct gossip *g, size_t too_large, struct mono now);
 
@@ -290,7 +292,7 @@ struct gossip {
     uint64_t         floors_at;     /* journal.floor_moves when they were looked at */
     uint64_t         floors_closed; /* ... and when they were closed last */
     bool             floors_open;
-    bool             pulling, disk_works, catching_up;
+    bool             pulling, disk_works, disk_hangs, catching_up;
     size_t           too_large; /* for our disk: of such texts the digest is stored */
     uint32_t         pull_link, pull_last;
     uint32_t         pull_idle; /* link that was pulled from in vain last, or LINKS_MAX */

@@ -59,7 +59,8 @@ enum readiness_kind {
     /* Its disk is full or short of room, and either another reachable member accepts publishes or
      * this broker has not caught up. */
     READINESS_FULL,
-    READINESS_DISK,     /* its disk fails or hangs */
+    /* Its disk fails.  Or it hangs, and a member that is able or unreachable may do better. */
+    READINESS_DISK,
     READINESS_STOPPING, /* it is shutting down */
     READINESS_ENGINE,   /* the external servers that store its messages cannot be used */
     READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
@@ -81,7 +82,7 @@ struct readiness {
     /* The broker admits clients and stores their publishes.  That may be so before it is READY, and
      * need not be so while it is: a broker with a full disk is READY if no other one is better. */
     bool accepts_publishes;
-    bool disk_hangs;
+    bool disk_hangs; /* publishes wait for it, unless the broker is relieved */
     /* This broker is ill, and a healthy peer takes over.  The peer gets this broker's jobs, its
      * part of shared subscriptions, and the wills that cannot be stored here. */
     bool is_relieved;
@@ -94,6 +95,13 @@ enum illness {
     ILLNESS_NONE,
     ILLNESS_NO_STORE, /* its disk is full, fails or hangs */
     ILLNESS_BEHIND,   /* see core/members/lag.h */
+};
+
+/* The best of the reachable members, as a place for the publishes that this broker cannot store. */
+enum standby {
+    STANDBY_NONE,
+    STANDBY_ABLE,  /* it says that it can store */
+    STANDBY_AHEAD, /* it also has stored a message that is not on this broker's disk */
 };
 
 /* The steps in which a broker fetches the messages from before its start; see core/past.h. */

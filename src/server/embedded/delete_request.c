@@ -342,7 +342,7 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
     enum err            e    = deleting_check_members(s, request->kind);
     if (e != ERR_OK)
         return e;
-    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+    if (s->embedded->disk_watch.gives_way)
         return ERR_IO;
     while (*slot)
         if (++slot == s->embedded->deleting.jobs + DELETE_JOBS_MAX)

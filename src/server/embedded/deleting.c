@@ -275,7 +275,7 @@ retire_old_deletions(struct server *s)
 void
 deleting_tick(struct server *s)
 {
-    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+    if (s->embedded->disk_watch.gives_way)
         delete_request_close_waiting(&s->embedded->deleting);
     delete_request_free_abandoned(&s->embedded->deleting, false);
     retire_old_deletions(s);

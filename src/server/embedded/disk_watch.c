@@ -10,6 +10,12 @@ disk_watch_note_read(struct disk_watch *w, struct mono began)
     w->read_began = began;
 }
 
+static bool
+is_stuck_for(const struct disk_watch *w, uint64_t ms)
+{
+    return w->stuck_ms >= ms || w->read_ms >= ms;
+}
+
 bool
 disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_ms)
 {
@@ -17,22 +23,38 @@ disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_m
     w->stuck_ms       = was_queued && progress == w->progress ? w->stuck_ms + 1000 : 0;
     w->progress       = progress;
     w->is_tick_queued = true;
-    if (timeout_ms > 0 && (w->stuck_ms >= timeout_ms || w->read_ms >= timeout_ms)) {
+    if (timeout_ms > 0 && is_stuck_for(w, timeout_ms)) {
         if (!disk_watch_sees_hang(w))
-            tracef(
-                TRACE_ERROR,
-                "the disk has not answered for %llu s, so publishes are refused: check the disk, "
-                "or raise disk-timeout if it is only slow",
-                (unsigned long long)(timeout_ms / 1000));
+            tracef(TRACE_ERROR,
+                   "the disk has not answered for %llu s: check the disk, or raise disk-timeout if "
+                   "it is only slow",
+                   (unsigned long long)(timeout_ms / 1000));
         w->probes_left = DISK_PROBES;
     }
     return !was_queued;
 }
 
 void
+disk_watch_choose(struct disk_watch *w, enum standby standby, uint64_t timeout_ms)
+{
+    bool     hangs   = disk_watch_sees_hang(w);
+    uint64_t wait_ms = standby == STANDBY_AHEAD ? timeout_ms : timeout_ms + DISK_NOTICE_MS;
+    bool gives_way = hangs && standby != STANDBY_NONE && (w->gives_way || is_stuck_for(w, wait_ms));
+    if (hangs && gives_way != w->gives_way)
+        tracef(TRACE_WARN,
+               gives_way
+                   ? "publishes are refused while the disk hangs, because another broker can store "
+                     "them"
+                   : "publishes wait for the disk again, because no other broker can store them");
+    w->gives_way = gives_way;
+}
+
+void
 disk_watch_on_tick_done(struct disk_watch *w, bool was_probe)
 {
     w->is_tick_queued = false;
-    if (was_probe && --w->probes_left == 0)
+    if (was_probe && --w->probes_left == 0) {
         tracef(TRACE_INFO, "the disk answers again");
+        w->gives_way = false;
+    }
 }

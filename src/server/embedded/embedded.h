@@ -249,6 +249,8 @@ void server_on_erase(void *ctx);
 void server_looked(struct server *s, const struct store_disk *disk);
 /* Tells core the last such report, and whether the disk hangs. */
 void server_tell_room(struct server *s);
+/* Decides each second whether the broker gives way because its disk hangs (disk_watch.h). */
+void server_review_hang(struct server *s);
 /* Makes the checks that follow each housekeeping and each successful reload of the options.  Call
  * it only with the embedded engine, and not from an effect, because it may pass facts to core:
  * FACT_STOP, for example, when it stops the server.  It does five things:

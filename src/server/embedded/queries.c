@@ -83,7 +83,7 @@ enum err
 server_topics(struct conn *c, uint64_t ref)
 {
     struct server *s = c->server;
-    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+    if (s->embedded->disk_watch.gives_way)
         return ERR_UNAVAILABLE;
     if (s->embedded->topics_waiting >= TOPICS_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
@@ -183,7 +183,7 @@ enum err
 embedded_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 {
     struct server *s = c->server;
-    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+    if (s->embedded->disk_watch.gives_way)
         return ERR_UNAVAILABLE;
     if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;

@@ -16,12 +16,29 @@ void
 server_tell_room(struct server *s)
 {
     const struct store_disk *disk  = &s->embedded->disk;
-    bool                     hangs = disk_watch_sees_hang(&s->embedded->disk_watch);
+    const struct disk_watch *watch = &s->embedded->disk_watch;
     s->facts.engine.unavailable    = s->facts.engine.full =
-        hangs ? "the disk of this broker hangs: use another broker, or check the disk" : NULL;
-    server_step(s, &(struct fact){
-                       .kind = FACT_ROOM,
-                       .room = {disk->has_room, (size_t)disk->too_large, disk->is_scarce, hangs}});
+        watch->gives_way ? "the disk of this broker hangs: use another broker, or check the disk"
+                            : NULL;
+    server_step(
+        s, &(struct fact){.kind = FACT_ROOM,
+                          .room = {disk->has_room && !watch->gives_way, (size_t)disk->too_large,
+                                   disk->is_scarce, disk_watch_sees_hang(watch)}});
+}
+
+void
+server_review_hang(struct server *s)
+{
+    struct disk_watch   *watch    = &s->embedded->disk_watch;
+    const struct broker *b        = server_broker(s);
+    const bool           hangs    = disk_watch_sees_hang(watch);
+    const bool           gave_way = watch->gives_way;
+    disk_watch_choose(watch, hangs ? broker_standby(b, server_now(s)) : STANDBY_NONE,
+                      s->config->disk_timeout);
+    if (watch->gives_way != gave_way || hangs != broker_readiness(b, server_now(s)).disk_hangs)
+        server_tell_room(s);
+    if (hangs && server_readiness(s).is_relieved)
+        order_close_waiting(s);
 }
 
 void

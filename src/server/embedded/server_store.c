@@ -374,11 +374,7 @@ server_on_tend(void *ctx)
     disk_watch_note_read(&s->embedded->disk_watch, server_oldest_read());
     if (disk_watch_on_second(&s->embedded->disk_watch, progress, s->config->disk_timeout))
         submit_tick(s);
-    if (disk_watch_sees_hang(&s->embedded->disk_watch) !=
-        broker_readiness(server_broker(s), server_now(s)).disk_hangs)
-        server_tell_room(s);
-    if (disk_watch_sees_hang(&s->embedded->disk_watch) && server_readiness(s).is_relieved)
-        order_close_waiting(s);
+    server_review_hang(s);
     server_tick_tls(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);

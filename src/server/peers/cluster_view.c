@@ -99,7 +99,7 @@ embedded_cluster(const struct server *s, struct cluster_view *v)
 
     *v = (struct cluster_view){
         .ready           = server_readiness(s),
-        .disk_works      = broker_disk_works(b),
+        .disk_works      = broker_is_disk_healthy(b),
         .lamport         = broker_clock(b),
         .stamp           = broker_stamp(b),
         .lack            = gossip_lack(broker_gossip(b)),

@@ -322,10 +322,10 @@ def test_the_heartbeat_pauses_while_the_disk_hangs(cluster):
     while time.monotonic() < end:
         assert broker.http("GET", "/healthz").status == 200 and len(monitor.requests) == 1
         pause(0.5)
-    assert not is_writable(broker)
+    assert broker.cluster()["disk"] == "hanging" and broker.is_ready() and is_writable(broker)
     shim.work()
     wait_for(lambda: len(monitor.requests) > 1, HEARTBEAT_S + 10, "the next heartbeat")
-    assert is_writable(broker)
+    assert bodies(broker, "a") == ["stuck"]
 
 
 @pytest.mark.long

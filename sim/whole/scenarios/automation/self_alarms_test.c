@@ -146,6 +146,41 @@ serve_slowly(const struct web_request *request)
     return (struct web_answer){.status = endpoint_status, .delay_ms = 2000};
 }
 
+static const char *posted_states = "";
+
+static struct web_answer
+note_state(const struct web_request *request)
+{
+    posted_states = text_of("%s%s", posted_states,
+                            str_holds(request->body, STR("\"state\":\"on\"")) ? "+" : "-");
+    return (struct web_answer){.status = 200};
+}
+
+/* The sensor's readings wait for the disk, but the alarm must not. */
+SCENARIO(a_lone_broker_tells_the_phone_of_its_hanging_disk)
+{
+    start_watched(1);
+    web_set_handler(note_state);
+    machine_set_sections(A, "[hook \"phone\"]\ntopic = $alarms/#\nurl = http://web/\n");
+    machine_reload(A);
+    struct actor *sensor = connects(A, "client=sensor clean=1");
+    world_run_for(PATIENCE_MS);
+    disk_set_hanging(A, true);
+    sends(sensor, "PUBLISH topic=t payload=1 qos=1");
+    expect_within(MINUTE_MS, is_text(posted_states, "+"));
+    expect_text(member_of(http_begin(A, "GET /alarms", ""), "alarms.0.state"), "on");
+    sends(sensor, "PUBLISH topic=t payload=2");
+    world_run_for(UINT64_C(2) * MINUTE_MS);
+    expect_text(posted_states, "+");
+
+    disk_set_hanging(A, false);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, ""), "on off");
+    expect_text(strrchr(posted_states, '+'), "+-");
+    expect_text(stored(A, "t"), "1 2");
+    expect_number(read_metric(A, "unstored_total"), 0);
+}
+
 static void
 start_with_failing_hook(uint32_t brokers, int status)
 {

@@ -336,4 +336,112 @@ SCENARIO(a_deletion_does_not_wait_for_a_hanging_disk)
     expect_within(PATIENCE_MS, is_text(erasure_at_peer(A), "erased"));
 }
 
+/* ---- a hanging disk without a better broker ---- */
+
+/* The disks of the first `hanging_count` brokers pause for 25 s.  Meanwhile, A has to keep all
+ * that its clients send, and to answer both forms of /readyz with `ready_status`. */
+static void
+expect_clients_to_wait(uint32_t hanging_count, int ready_status)
+{
+    struct actor *sensor = connects(A, "client=sensor clean=1");
+    disconnects(connects(A, "client=lamp expiry=3600"));
+    expect_http(200, A, "POST /groups/g?topic=order", "");
+    expect_http(201, A, "POST /topics/door", "open");
+    expect_http(201, A, "POST /topics/secret", "1");
+    world_run_for(15000);
+    for (uint32_t broker = 0; broker < hanging_count; broker++)
+        make_ill(broker, HANGING);
+
+    struct request *first    = http_begin(A, "POST /topics/order", "first");
+    const char     *readings = "";
+    for (uint32_t i = 0; i < 80; i++) {
+        sends(sensor, "PUBLISH topic=hall payload=%u", i);
+        readings = text_of("%s%s%u", readings, i > 0 ? " " : "", i);
+        world_run_for(250);
+    }
+    struct request *second   = http_begin(A, "POST /topics/order", "second");
+    struct request *latest   = http_begin(A, "GET /latest/door", "");
+    struct request *deletion = http_begin(A, "DELETE /topics/secret", "");
+    struct actor   *lamp     = dials(A, "client=lamp clean=1");
+    expect_http(ready_status, A, "GET /readyz", "");
+    expect_http(ready_status, A, "GET /readyz?for=publishes", "");
+    expect_text(member_of(http_begin(A, "GET /cluster", ""), "disk"), "hanging");
+    expect_number(read_metric(A, "disk_works"), 0);
+    world_run_for(5000);
+    expect_that(!is_answered(first) && !is_answered(second));
+
+    for (uint32_t broker = 0; broker < hanging_count; broker++)
+        disk_set_hanging(broker, false);
+    for (uint32_t i = 80; i < 120; i++) { /* the brokers end their probes at different times */
+        sends(sensor, "PUBLISH topic=hall payload=%u", i);
+        readings = text_of("%s %u", readings, i);
+        world_run_for(250);
+    }
+    expect_number(status_of(first), 201);
+    expect_number(status_of(second), 201);
+    expect_number(status_of(latest), 200);
+    expect_number(status_of(deletion), 200);
+    receives(lamp, "CONNACK reason=0");
+    expect_within(PATIENCE_MS, is_text(stored(A, "hall"), readings));
+    expect_text(member_of(http_begin(A, "POST /groups/g/take?wait=20", ""), "messages.0.body"),
+                "first");
+    expect_number(read_metric(A, "disk_works"), 1);
+}
+
+SCENARIO(a_lone_broker_waits_for_its_disk)
+{
+    start_cluster(1);
+    expect_clients_to_wait(1, 200);
+}
+
+SCENARIO(a_broker_waits_for_its_disk_beside_a_full_one)
+{
+    start_cluster(2);
+    make_ill(B, FULL);
+    expect_clients_to_wait(1, 200);
+}
+
+/* Each broker takes the other for able until that one has noticed its own hang. */
+SCENARIO(brokers_whose_disks_hang_together_wait)
+{
+    open_cluster(3, false);
+    for (uint32_t broker = 0; broker < 3; broker++) {
+        start_broker(broker);
+        world_run_for(300);
+    }
+    await_cluster();
+    expect_clients_to_wait(3, 200);
+}
+
+/* Its clients may reach the member that it cannot reach. */
+SCENARIO(a_broker_that_is_cut_off_waits_for_its_disk_but_is_not_ready)
+{
+    start_cluster(2);
+    net_isolate(B);
+    expect_clients_to_wait(1, 503);
+}
+
+SCENARIO(a_broker_gives_way_only_while_another_one_can_store)
+{
+    start_cluster(2);
+    stop_broker(B);
+    make_ill(A, HANGING);
+    struct request *early = http_begin(A, "POST /topics/t", "early");
+    world_run_for(20000);
+    expect_that(!is_answered(early));
+
+    start_broker(B);
+    expect_number(status_of(early), 0);
+    expect_http(507, A, "POST /topics/t", "refused");
+    expect_http(503, A, "GET /readyz", "");
+
+    machine_cut_power(B);
+    world_run_for(10000);
+    struct request *late = http_begin(A, "POST /topics/t", "late");
+    world_run_for(5000);
+    disk_set_hanging(A, false);
+    expect_number(status_of(late), 201);
+    expect_text(stored(A, "t"), "early late");
+}
+
 SCENARIOS_MAIN

@@ -446,7 +446,8 @@ front_deadline(struct conn *c)
     struct mqtt_conn *m   = conn_state(c);
     struct mono       end = mono_after(m->last_input_at, m->keep_alive_ms);
     if (!m->session && m->is_paused) { /* CONNECT has arrived, and waits for other brokers */
-        if (server_readiness(conn_server(c)).disk_hangs) /* ... or for the session's records */
+        const struct readiness ready = server_readiness(conn_server(c));
+        if (ready.disk_hangs && ready.is_relieved) /* ... or for the session's records */
             conn_close(c);
         else
             conn_deadline(c, mono_after(server_now(conn_server(c)), mqtt_limits_of(c)->connect_ms));
