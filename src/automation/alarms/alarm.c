@@ -407,12 +407,14 @@ note_key(const struct alarm *alarm, struct str topic)
     return hash64(topic) + (alarm->field.n > 0 ? hash64(alarm->field) : 0);
 }
 
+/* "unknown" is an ordinary report, as of a tracker that is outside all zones. */
 static bool
 is_sign_of_life(const struct alarm *alarm, const struct entry *e)
 {
     struct field_text field;
-    return alarm->field.n == 0 || (fields_find(alarm->base.fields, e->body, alarm->field, &field) &&
-                                   !fields_is_placeholder(field.text));
+    return alarm->field.n == 0 ||
+           (fields_find(alarm->base.fields, e->body, alarm->field, &field) &&
+            (!fields_is_placeholder(field.text) || str_eq_nocase(field.text, STR("unknown"))));
 }
 
 /* A message without the field does not end a silence.  But after a start, the newest message may

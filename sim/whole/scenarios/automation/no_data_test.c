@@ -86,10 +86,23 @@ SCENARIO(no_word_for_a_missing_value_is_fresh)
     report("room/2", BATTERY, 2);
     for (size_t i = 0; i < 2 * (sizeof bodies / sizeof *bodies); i++) {
         report("room/1", i % 2 ? bodies[i / 2] : COLD, 22);
-        for (const char *name = "abc"; *name; name++)
+        for (const char *name = strstr(bodies[i / 2], "unknown") ? "ab" : "abc"; *name; name++)
             expect_number(read_metric(A, text_of("alarms_on{name=\"%c\"}", *name)), i % 2);
     }
     expect_that(strstr(retained(A, "$alarms/a/room/1"), "room/1 has had no fresh value for 20s."));
+}
+
+SCENARIO(a_device_that_says_unknown_is_not_silent)
+{
+    start_with_alarm(1, "topic = room/+\nsilent = 20s\nfield = t");
+    report("room/1", COLD, 2);
+    report("room/1", "{\"t\":\"unknown\"}", 30);
+    report("room/1", "{\"t\":\"Unknown\"}", 30);
+    expect_text(states(), "");
+    report("room/1", "{\"t\":\"unavailable\"}", 22);
+    expect_number(read_metric(A, "alarms_on{name=\"a\"}"), 1);
+    report("room/1", "{\"t\":\"unknown\"}", 2);
+    expect_number(read_metric(A, "alarms_on{name=\"a\"}"), 0);
 }
 
 SCENARIO(the_condition_decides_again_when_values_return)
