@@ -403,7 +403,7 @@ on_answer(void *ctx, const struct http_client_answer *answer)
         return;
     if (answer->status / 100 != 2)
         hook_post_note_failure(a->owner.failures, answer);
-    if (hook_post_is_accepted(o, answer)) {
+    if (answer->status / 100 == 2 || hook_post_is_partial_write(o, answer)) {
         a->retry_ms = 0;
         end_correction(a, state, true);
         for (uint32_t i = 0; i < merged_count; i++)

@@ -288,9 +288,24 @@ find_partial_write(const struct http_client_answer *answer)
 }
 
 bool
-hook_post_is_accepted(const struct hook_options *o, const struct http_client_answer *answer)
+hook_post_is_partial_write(const struct hook_options *o, const struct http_client_answer *answer)
 {
-    return answer->status / 100 == 2 || (o->lines && find_partial_write(answer).n > 0);
+    return o->lines && find_partial_write(answer).n > 0;
+}
+
+/* InfluxDB ends its reason with the number.  It leaves out the lines that it could not parse, and
+ * may count only one shard. */
+uint64_t
+hook_post_count_dropped(const struct http_client_answer *answer)
+{
+    uint64_t count = 0, number;
+    for (struct str rest = find_partial_write(answer); rest.n > 0;) {
+        struct str word = str_take_until(&rest, ' ');
+        if (str_eq(str_take_until(&word, '='), STR("dropped")) &&
+            str_to_u64(str_take_until(&word, '"'), &number))
+            count = number;
+    }
+    return count > 0 ? count : 1;
 }
 
 /* The reason ends with its JSON string.  InfluxDB puts whole lines in single quotes, and a monitor

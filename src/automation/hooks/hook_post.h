@@ -36,9 +36,12 @@ void hook_post_send(const struct hook_post *post, const struct hook_options *o,
                     struct http_client *client,
                     void (*on_answer)(void *ctx, const struct http_client_answer *answer),
                     void *ctx);
-/* Returns true if the endpoint is done with the request.  After InfluxDB's "partial write", it has
- * stored the good lines, and would drop the others again. */
-bool hook_post_is_accepted(const struct hook_options *o, const struct http_client_answer *answer);
+/* Returns true for InfluxDB's "partial write": it has stored the good lines, and would drop the
+ * others again. */
+bool hook_post_is_partial_write(const struct hook_options       *o,
+                                const struct http_client_answer *answer);
+/* Returns the least number of points that a partial write has dropped, which is at least 1. */
+uint64_t hook_post_count_dropped(const struct http_client_answer *answer);
 /* Describes an answer other than 2xx.  Of its body, only the reason for a partial write is shown,
  * because an endpoint may echo the request's secrets. */
 void hook_post_note_failure(struct failure_tally            *failures,

@@ -290,13 +290,17 @@ hook_queue_judge(struct hook_queue *q, struct mono now, struct hook_outcome outc
         q->quiet_until = until;
     switch (outcome.result) {
     case HOOK_ACCEPTED:
+    case HOOK_SOME_DROPPED:
+    case HOOK_ALL_DROPPED:
         if (outcome.serial > q->accepted_serial)
             q->accepted_serial = outcome.serial;
         q->failures = 0;
         if (jobs[0]->lane != 0)
             hook_merge_close_lane(&q->merger, jobs[0]->lane, now);
         enter_state(q, ENDPOINT_UP, now, outcome.serial);
-        return VERDICT_DONE;
+        if (outcome.result == HOOK_SOME_DROPPED)
+            return split_batch(jobs, count);
+        return outcome.result == HOOK_ACCEPTED ? VERDICT_DONE : VERDICT_DEAD;
     case HOOK_REJECTED:
         enter_state(q, ENDPOINT_UP, now, outcome.serial);
         return count == 1 ? VERDICT_FAILED_ATTEMPT : split_batch(jobs, count);

@@ -11,6 +11,10 @@
  * While the endpoint is not up, the queue releases one request at a time as a probe, at growing
  * intervals.  A batch that fails is halved until the bad message is alone.
  *
+ * InfluxDB stores the good points of a batch, and says how many it has dropped, but not which.
+ * Such a batch is halved, too, until a request has only dropped points.  These become dead letters
+ * without a further attempt, so N points cost fewer than 2 N requests.
+ *
  * Some messages overwrite earlier ones at the endpoint: those with the same *subject*, which is the
  * topic of an alarm's state, or the topic and time of a point.  A message is *held* while the queue
  * has an earlier one with its subject, so that "off" cannot overtake "on".  But the earlier one may
@@ -49,16 +53,18 @@ enum endpoint_state {
 };
 
 enum hook_result {
-    HOOK_ACCEPTED,    /* 2xx */
-    HOOK_REJECTED,    /* a status that blames the message */
-    HOOK_FAILED,      /* a status that may have either cause */
-    HOOK_MISSING,     /* 404, for a path that is the same for all messages */
-    HOOK_UNANSWERED,  /* the request was sent, and then the connection ended or the time ran out */
-    HOOK_UNAVAILABLE, /* no connection, 429, or Retry-After */
-    HOOK_GONE,        /* 410 */
+    HOOK_ACCEPTED,     /* 2xx */
+    HOOK_SOME_DROPPED, /* a partial write that may have stored some of the points */
+    HOOK_ALL_DROPPED,  /* a partial write that has stored none */
+    HOOK_REJECTED,     /* a status that blames the message */
+    HOOK_FAILED,       /* a status that may have either cause */
+    HOOK_MISSING,      /* 404, for a path that is the same for all messages */
+    HOOK_UNANSWERED,   /* the request was sent, and then the connection ended or the time ran out */
+    HOOK_UNAVAILABLE,  /* no connection, 429, or Retry-After */
+    HOOK_GONE,         /* 410 */
 };
 
-enum hook_verdict { VERDICT_DONE, VERDICT_FAILED_ATTEMPT, VERDICT_KEEP };
+enum hook_verdict { VERDICT_DONE, VERDICT_FAILED_ATTEMPT, VERDICT_DEAD, VERDICT_KEEP };
 
 enum hook_level { LEVEL_OFF, LEVEL_ON, LEVEL_NO_DATA };
 

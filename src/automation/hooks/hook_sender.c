@@ -108,14 +108,6 @@ static void
 note_success(struct hook_sender *h, const struct http_client_answer *answer)
 {
     const char *name = h->options->section->name, *target = h->options->target;
-    if (answer->status / 100 != 2) {
-        hook_post_note_failure(&h->failures, answer);
-        if (may_warn(h, &h->dead_warning_at))
-            tracef(TRACE_WARN,
-                   "hook %s: %s has dropped some points for good (%s). Check that database, and "
-                   "copy them with 'hearsay export --history --line-protocol --own-names'",
-                   name, target, h->failures.last);
-    }
     if (answer->error && may_warn(h, &h->answer_warning_at))
         tracef(TRACE_WARN, "hook %s: %s accepted a request, but %s. Let it send a short answer",
                name, target, answer->error);
@@ -167,7 +159,8 @@ static void
 settle_job(struct hook_sender *h, struct hook_job *job, struct group_ending how)
 {
     const char *name = h->options->section->name;
-    if (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts) {
+    if (how.end == GROUP_REJECTED ||
+        (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts)) {
         h->dead++;
         hook_audit_on_dead(h->audit, job);
         if (may_warn(h, &h->dead_warning_at))
@@ -205,25 +198,10 @@ finish_job(struct hook_sender *h, struct hook_job *job)
         settle_accepted(h);
 }
 
-/* InfluxDB ends the reason for a partial write with the number of points that it has dropped. */
-static uint64_t
-count_dropped(const struct http_client_answer *answer, uint64_t count_max)
-{
-    uint64_t count = 0, number;
-    for (struct str rest = answer->body; answer->status / 100 != 2 && rest.n > 0;) {
-        struct str word = str_take_until(&rest, ' ');
-        if (str_eq(str_take_until(&word, '='), STR("dropped")) &&
-            str_to_u64(str_take_until(&word, '"'), &number))
-            count = number;
-    }
-    return count < count_max ? count : count_max;
-}
-
 static void
-accept_jobs(struct hook_sender *h, const struct request *r, uint64_t dropped_count)
+accept_jobs(struct hook_sender *h, const struct request *r)
 {
-    h->accepted += r->count - dropped_count;
-    h->dead += dropped_count;
+    h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
         hook_audit_on_accepted(h->audit, r->job[i]);
         finish_job(h, r->job[i]);
@@ -241,12 +219,16 @@ free_request(struct request *r)
 }
 
 static enum hook_result
-classify_answer(const struct hook_options *o, const struct http_client_answer *answer)
+classify_answer(const struct hook_options *o, const struct http_client_answer *answer,
+                uint32_t message_count)
 {
     if (answer->status == 0)
         return answer->was_sent ? HOOK_UNANSWERED : HOOK_UNAVAILABLE;
-    if (hook_post_is_accepted(o, answer))
+    if (answer->status / 100 == 2)
         return HOOK_ACCEPTED;
+    if (hook_post_is_partial_write(o, answer))
+        return hook_post_count_dropped(answer) < message_count ? HOOK_SOME_DROPPED
+                                                               : HOOK_ALL_DROPPED;
     if (hook_options_is_rejection(o, answer->status))
         return HOOK_REJECTED;
     if (answer->status == 410)
@@ -277,22 +259,28 @@ on_answer(void *ctx, const struct http_client_answer *answer)
 {
     struct request     *r       = ctx;
     struct hook_sender *h       = r->sender;
-    struct hook_outcome outcome = {r->serial, classify_answer(h->options, answer),
+    struct hook_outcome outcome = {r->serial, classify_answer(h->options, answer, r->count),
                                    answer->retry_after_ms};
     if (outcome.result != HOOK_ACCEPTED && !answer->was_withdrawn)
         note_failure(h, r, answer, outcome.result);
-    for (uint32_t i = 0; outcome.result == HOOK_UNANSWERED && i < r->count; i++)
+    bool is_in_doubt = outcome.result == HOOK_UNANSWERED || outcome.result == HOOK_SOME_DROPPED;
+    for (uint32_t i = 0; is_in_doubt && i < r->count; i++)
         hook_audit_on_unanswered(h->audit, r->job[i]);
     switch (answer->was_withdrawn
                 ? VERDICT_KEEP
                 : hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {
     case VERDICT_DONE:
         note_success(h, answer);
-        accept_jobs(h, r, count_dropped(answer, r->count));
+        accept_jobs(h, r);
         break;
     case VERDICT_FAILED_ATTEMPT: /* never a batch */
         settle_job(h, r->job[0],
                    (struct group_ending){GROUP_FAILED, UINT64_MAX, find_reason(answer->status)});
+        break;
+    case VERDICT_DEAD:
+        for (uint32_t i = 0; i < r->count; i++)
+            settle_job(h, r->job[i],
+                       (struct group_ending){GROUP_REJECTED, 0, find_reason(answer->status)});
         break;
     case VERDICT_KEEP:
         for (uint32_t i = 0; i < r->count; i++)

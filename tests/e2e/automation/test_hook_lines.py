@@ -51,6 +51,36 @@ def test_a_partial_write_is_final_and_shows_its_reason(cluster, status):
     report = reports(broker)["h"]
     assert (len(endpoint.requests), report["sent"], report["failures"]) == (2, 0, 2)
     assert report["last_error"] == "partial write: unable to parse '...': bad \"x\" dropped=1"
+    [letter] = wait_for(lambda: broker.read_all("$dead/%23"), what="the dead letter")
+    assert (letter["topic"], letter["body"]) == ("$dead/hook.h/t/a", "1")
+
+
+@pytest.mark.long
+def test_the_points_that_influxdb_drops_become_dead_letters(cluster):
+    # Broken if a refused point is lost, a stored one becomes a dead letter, or refused points hold up new ones.
+    def find_stored():
+        return sorted(row[1] for row in influx.rows(archive, "SELECT speed FROM air"))
+
+    def find_dead():
+        return sorted(json.loads(letter["body"])["speed"] for letter in broker.read_all("$dead/%23"))
+
+    with influx.influxd(f"{cluster.folder}/influxd") as archive:
+        influx.ask(archive, "ALTER RETENTION POLICY autogen ON telegraf DURATION 7d SHARD DURATION 1d")
+        url = f"http://127.0.0.1:{archive.conn.port}/write?db=telegraf"
+        broker = start(cluster, hook("h", url, "format = line-protocol", "retry = 1h", topic="$influx/#"))
+        old = [*range(100), 150, 151, 299]
+        write(broker, "\n".join(f"air speed={i} {EARLIER + i - (i in old) * 20 * 86400}" for i in range(300)))
+        wait_for(lambda: find_dead() == old, 60, "the dead letters")
+        wait_for(lambda: reports(broker)["h"]["sent"] == 300 - len(old), what="the other points")
+        assert find_stored() == sorted(set(range(300)) - set(old))
+        wait_for(lambda: reports(broker)["h"]["state"] == "up", what="a hook that is up")
+        report = reports(broker)["h"]
+        assert report["dead"] == len(old) and report["failures"] < 60
+        assert "beyond retention policy" in report["last_error"]
+
+        influx.ask(archive, "ALTER RETENTION POLICY autogen ON telegraf DURATION 30d")
+        assert broker.cli("groups", "retry", "hook.h").returncode == 0
+        wait_for(lambda: find_stored() == list(range(300)), 60, "the retried points")
 
 
 @contextlib.contextmanager
