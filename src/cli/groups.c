@@ -169,6 +169,20 @@ post_verb(struct hearsay *h, const char *group, const char *verb, const char *st
     return status == HEARSAY_OK && !view_open(answer, str_of(body)) ? HEARSAY_BROKEN : status;
 }
 
+/* Brokers up to 0.4.0 know none of these verbs. */
+static int
+report_failed_verb(const char *command, const struct hearsay *h, enum hearsay_status status,
+                   const char *verb)
+{
+    if (status != HEARSAY_REFUSED || !strstr(hearsay_text(h), "(not_found)"))
+        return cli_fail(command, h, status);
+    fprintf(stderr,
+            "hearsay %s: this broker runs an older release, which lacks the call %s: upgrade it to "
+            "0.5.0 or later (not_found)\n",
+            command, verb);
+    return cli_exit_code(status);
+}
+
 int
 cli_retry_dead(struct hearsay *h, const char *command, const char *group, bool names_each)
 {
@@ -177,7 +191,7 @@ cli_retry_dead(struct hearsay *h, const char *command, const char *group, bool n
     hearsay_set_timeouts(h, CONNECT_MS, RETRY_MS);
     enum hearsay_status status = post_verb(h, group, "retry-dead", NULL, &answer);
     if (status != HEARSAY_OK)
-        return cli_fail(command, h, status);
+        return report_failed_verb(command, h, status, "retry-dead");
     unsigned long long count = view_count(&answer, "retried");
     struct str         rest  = view_items(view_get(&answer, "topics"));
     for (; names_each && view_next(&rest, &topic); count--) {
@@ -243,7 +257,7 @@ run_verb(struct hearsay *h, const struct options *o, const struct verb *v)
     enum hearsay_status status =
         post_verb(h, group, v->name, v->operand_count > 1 ? o->operand[2] : NULL, &answer);
     if (status != HEARSAY_OK)
-        return cli_fail(NAME, h, status);
+        return report_failed_verb(NAME, h, status, v->name);
     cli_sayf(o, "%s is %s\n", group, v->result);
     return EXIT_OK;
 }

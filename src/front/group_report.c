@@ -4,6 +4,7 @@
 #include "core/types/types_text.h"
 #include "front/groups.h"
 #include "front/hook_group.h"
+#include "front/releases.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -87,30 +88,48 @@ group_report_warning(const struct group *g, enum group_warning w,
     }
 }
 
-static void
-render_warnings(const struct group *g, struct buf *out)
+bool
+group_is_pause_ignored(const struct server *s, const struct group *g, char *sentence)
 {
-    const char *before = ",\"warnings\":[";
-    char        sentence[GROUP_SENTENCE_BYTES];
-    for (enum group_warning w = 0; w < GROUP_WARNINGS; w++) {
+    const char *older =
+        group_is_paused(g) ? server_find_known_older_member(s, RELEASE_0_5_0) : NULL;
+    if (older && sentence)
+        snprintf(sentence, GROUP_SENTENCE_BYTES,
+                 "%.*s may hand out jobs despite its pause, because %s", STR_ARG(group_name(g)),
+                 older);
+    return older != NULL;
+}
+
+/* No character of a sentence needs an escape. */
+static void
+render_warning(struct buf *out, uint32_t index, const char *code, const char *sentence)
+{
+    buf_sayf(out, "%s{\"code\":\"%s\",\"text\":\"The work group %s.\"}",
+             index == 0 ? ",\"warnings\":[" : ",", code, sentence);
+}
+
+static void
+render_warnings(const struct server *s, const struct group *g, struct buf *out)
+{
+    uint32_t count = 0;
+    char     sentence[GROUP_SENTENCE_BYTES];
+    for (enum group_warning w = 0; w < GROUP_WARNINGS && group_status(g)->known; w++) {
         if (!group_has_warning(g, w))
             continue;
-        group_report_warning(g, w, sentence); /* none of its characters needs an escape */
-        buf_sayf(out, "%s{\"code\":\"%s\",\"text\":\"The work group %s.\"}", before,
-                 group_warning_name[w], sentence);
-        before = ",";
+        group_report_warning(g, w, sentence);
+        render_warning(out, count++, group_warning_name[w], sentence);
     }
-    if (before[1] == '\0')
+    if (group_is_pause_ignored(s, g, sentence))
+        render_warning(out, count++, "pause", sentence);
+    if (count > 0)
         render(out, STR("]"));
 }
 
-void
-group_report_figures(const struct group *g, struct buf *out)
+static void
+render_counts(const struct group *g, struct buf *out)
 {
     const struct group_status *s = group_status(g);
     char                       time[WALL_TEXT_BYTES];
-    if (!s->known)
-        return;
     render_count(out, "backlog", s->backlog);
     render_count(out, "leased", s->leased);
     render_count(out, "wanted", s->waiting);
@@ -122,7 +141,14 @@ group_report_figures(const struct group *g, struct buf *out)
     render_count(out, "retrying", s->retrying);
     if (s->is_counting)
         render(out, STR(",\"counting\":true"));
-    render_warnings(g, out);
+}
+
+void
+group_report_figures(const struct server *s, const struct group *g, struct buf *out)
+{
+    if (group_status(g)->known)
+        render_counts(g, out);
+    render_warnings(s, g, out);
 }
 
 void
@@ -134,7 +160,7 @@ group_report_all(const struct server *s, struct buf *out)
             continue;
         buf_sayf(out, "%s{\"group\":\"%.*s\",\"paused\":%s", count++ > 0 ? "," : ",\"groups\":[",
                  STR_ARG(group_name(g)), group_is_paused(g) ? "true" : "false");
-        group_report_figures(g, out);
+        group_report_figures(s, g, out);
         render(out, STR("}"));
     }
     if (count > 0)

@@ -24,9 +24,13 @@ uint64_t group_oldest_age_ms(const struct group *g, struct wall now);
 /* Writes the rest of a sentence that begins with "The work group ", without a full stop. */
 void group_report_warning(const struct group *g, enum group_warning w,
                           char sentence[GROUP_SENTENCE_BYTES]);
+/* Returns true if the group is paused, and a member runs a release that hands out its jobs
+ * nevertheless.  Each broker finds this out by itself, since that member may be the coordinator.
+ * It then writes a sentence as group_report_warning() does, unless `sentence` is NULL. */
+bool group_is_pause_ignored(const struct server *s, const struct group *g, char *sentence);
 /* These append JSON members, beginning with a comma.  The second appends "groups" for GET /cluster,
  * which names no topics. */
-void group_report_figures(const struct group *g, struct buf *out);
+void group_report_figures(const struct server *s, const struct group *g, struct buf *out);
 void group_report_all(const struct server *s, struct buf *out);
 
 #endif

@@ -195,7 +195,7 @@ render_paused(bool is_paused, struct buf *out)
 }
 
 void
-group_request_render_group(const struct group *g, struct buf *out)
+group_request_render_group(const struct conn *c, const struct group *g, struct buf *out)
 {
     const struct group_options *o = group_options_of(g);
     render(out, STR("\"group\":"));
@@ -216,7 +216,7 @@ group_request_render_group(const struct group *g, struct buf *out)
         render(out, STR(",\"alarm_dead\":true"));
     if (o->alarm_after_ms > 0)
         render_count(out, "alarm_after_ms", o->alarm_after_ms);
-    group_report_figures(g, out);
+    group_report_figures(conn_server(c), g, out);
 }
 
 void

@@ -86,7 +86,7 @@ struct group *group_request_find(const struct conn *c, struct str name, enum gro
 /* Appends the group's name, its options and, if the dispatcher has reported them, its counters to
  * `out`, as members of a JSON object.  There is no comma at either end, and the caller writes the
  * braces. */
-void group_request_render_group(const struct group *g, struct buf *out);
+void group_request_render_group(const struct conn *c, const struct group *g, struct buf *out);
 
 /* Appends the result of server_find_workers() to `out` as JSON members, beginning with a comma, so
  * that they can follow the output of group_request_render_group(). */

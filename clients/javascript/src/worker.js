@@ -2,7 +2,7 @@
 
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
-import {describe, FinalFailure, RetryLater} from "./errors.js";
+import {describe, FinalFailure, HearsayError, RetryLater} from "./errors.js";
 import {Scope, sleep} from "./scope.js";
 import {encodeDuration, encodeForm, Message} from "./wire.js";
 
@@ -33,9 +33,17 @@ export class Worker {
     const body = encodeForm({topic, start, lease, retry, attempts, ordered_by: orderedBy});
     const scope = new Scope(signal);
     const stop = scope.abort.bind(scope);
-    if (body) await this.#brokers.call({path: this.#path, body}, scope.signal).catch(stop);
+    if (body) await this.#declareGroup(body, scope.signal).catch(stop);
     await Promise.all(Array.from({length: concurrency}, () => this.#takeJobs(scope.signal).catch(stop)));
     if (!signal?.aborted) throw scope.signal.reason;
+  }
+
+  /** @param {string} body @param {AbortSignal} stopping */
+  async #declareGroup(body, stopping) {
+    const topic = (await this.#brokers.call({path: this.#path, body}, stopping))?.only_topic;
+    const advice = "remove it first, or choose another name";
+    if (topic)
+      throw new HearsayError("other_topic", `this group has only the topic ${topic}: ${advice}`, {status: 409});
   }
 
   /** @param {AbortSignal} stopping */

@@ -29,7 +29,10 @@ class Worker:
         if concurrency < 1:
             raise ValueError(f"concurrency is {concurrency}, but has to be at least 1")
         if form := encode_form(**settings):
-            await self._brokers.call(Call(self._path, form))
+            answer = await self._brokers.call(Call(self._path, form))
+            if topic := answer.get("only_topic"):
+                advice = "remove it first, or choose another name"
+                raise HearsayError("other_topic", f"this group has only the topic {topic}: {advice}", 409)
         try:
             async with asyncio.TaskGroup() as tasks:
                 for _ in range(concurrency):

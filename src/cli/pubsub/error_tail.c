@@ -130,6 +130,12 @@ error_tail_open(void)
     return t;
 }
 
+struct error_tail
+error_tail_none(void)
+{
+    return no_relay;
+}
+
 bool
 error_tail_take(struct error_tail *t, struct buf *out)
 {

@@ -23,6 +23,8 @@ struct error_tail {
 /* Starts the relay, if the system allows it.  The relay inherits all descriptors, so call this
  * function before connecting to a broker. */
 struct error_tail error_tail_open(void);
+/* Lets all commands write directly, so that their tails are empty. */
+struct error_tail error_tail_none(void);
 /* Appends the last lines, at most 400 bytes, that were written since the previous call.  Returns
  * false if the relay has failed since then, so that the command's exit status may be wrong.  That
  * happens at most once. */

@@ -56,6 +56,8 @@ static const struct option_row rows[] = {
      "with --topic: process messages in order if their topics share the first N levels"},
     {"jobs", OPTION_NUMBER, "1", "N", "run up to N commands at a time"},
     {"final-exit", OPTION_NUMBER, NULL, "CODE", "the exit code that makes a dead letter at once"},
+    {"no-stderr-reason", OPTION_FLAG, NULL, "",
+     "keep the command's standard error out of dead letters"},
     {"retry-dead", OPTION_FLAG, NULL, "", "requeue the group's dead letters, and exit"},
     {"quiet", OPTION_FLAG, NULL, "", "do not report failed commands"},
 };
@@ -131,10 +133,9 @@ is_refused_for_good(const struct worker *w, enum hearsay_status s)
 /* Creates the group with the filters from `first_index` on, unless it exists. */
 static enum hearsay_status
 post_filters(const struct worker *w, const char *start, const struct option_value *filters,
-             unsigned first_index)
+             unsigned first_index, struct str *answer)
 {
     struct buf form = {0};
-    struct str answer;
     buf_sayf(&form, "start=%s", start);
     /* The last filter goes first, because a broker of 0.4.0 reads only one. */
     for (unsigned i = filters->count; i-- > first_index;) {
@@ -143,29 +144,35 @@ post_filters(const struct worker *w, const char *start, const struct option_valu
             buf_sayf(&form, "%%%02X", (unsigned char)*c);
     }
     buf_append(&form, STR("\0"));
-    enum hearsay_status s = post_to_group(w, "", (const char *)buf_str(&form).p, &answer);
+    enum hearsay_status s = post_to_group(w, "", (const char *)buf_str(&form).p, answer);
     buf_fini(&form);
     return s;
 }
 
 /* Creates the group for each --topic, unless it exists.  On failure, it prints the reason and
- * returns false.  A group that 0.4.0 made from the same options has only the last --topic. */
+ * returns false.  A group that 0.4.0 made from the same options has only the last --topic, and a
+ * broker of 0.5.0 refuses the others for it. */
 static bool
 make_group(const struct worker *w, const char *start)
 {
     const struct option_value *filters = options_value(w->options, "topic");
     const unsigned             last    = filters->count - 1;
-    enum hearsay_status        s       = post_filters(w, start, filters, 0);
-    if (last > 0 && s == HEARSAY_REFUSED && strstr(hearsay_text(w->h), "(other_topic)")) {
-        s = post_filters(w, start, filters, last);
-        if (s == HEARSAY_OK)
-            print_line(
-                "warning: the group %s has only the topic %s; create another group for the others",
-                w->group, filters->text[last]);
-    }
-    if (s != HEARSAY_OK)
+    struct str                 answer;
+    struct view                defined;
+    enum hearsay_status        s = post_filters(w, start, filters, 0, &answer);
+    bool                       was_refused =
+        last > 0 && s == HEARSAY_REFUSED && strstr(hearsay_text(w->h), "(other_topic)");
+    if (was_refused)
+        s = post_filters(w, start, filters, last, &answer);
+    if (s != HEARSAY_OK) {
         cli_fail(NAME, w->h, s);
-    return s == HEARSAY_OK;
+        return false;
+    }
+    if (was_refused || (view_open(&defined, answer) && view_get(&defined, "only_topic")))
+        print_line(
+            "warning: the group %s has only the topic %s; create another group for the others",
+            w->group, filters->text[last]);
+    return true;
 }
 
 /* ---- a message ---- */
@@ -348,7 +355,7 @@ run_worker(const struct options *o)
 {
     struct worker w = {.options = o};
     if (!options_flag(o, "retry-dead"))
-        w.tail = error_tail_open();
+        w.tail = options_flag(o, "no-stderr-reason") ? error_tail_none() : error_tail_open();
     w.h = cli_open(o, NAME);
     if (!w.h)
         return EXIT_USAGE;

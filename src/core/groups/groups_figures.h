@@ -28,6 +28,8 @@ enum group_warning {
     GROUP_WARNING_LATE,      /* the oldest job is older than `alarm_after_ms` */
     GROUP_WARNINGS
 };
+/* The index in group_logged() of a warning that raises no alarm: a member ignores the pause. */
+enum { GROUP_LOGGED_PAUSE = GROUP_WARNINGS };
 enum { GROUP_NEWS_MS = 3600000 };
 
 struct group_job {
@@ -109,7 +111,7 @@ struct group_figures {
     uint64_t                    stored_lamport; /* 0: there is no record */
     uint64_t                    progress; /* the newest stamp of a definition, snapshot or delta */
     struct group_tally          tally;
-    struct group_logged         logged[GROUP_WARNINGS];
+    struct group_logged         logged[GROUP_LOGGED_PAUSE + 1];
 };
 
 /* Applies the record, if it is that of the figures. */

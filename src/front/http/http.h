@@ -31,6 +31,7 @@ struct http_reply_as {
     bool       keep_alive;
     bool       head;           /* no body, please */
     bool       unread;         /* a body came with it that has no use here */
+    bool       ignores_topics; /* it names further topics for a work group that keeps its one */
     bool       coded;          /* it is refused because its body is compressed */
     bool       is_influx;      /* its client expects errors in InfluxDB's form */
     bool       has_login_form; /* its client is the web UI, which asks for a login itself */

@@ -190,6 +190,20 @@ fill_group_request(struct http_conn *h, const struct http_arguments *given, bool
                                            arena_take(given->ask->arena, body.n), a);
 }
 
+/* Release 0.4.0 read only the first topic of a definition, so its workers may name further ones
+ * that their group has never had.  Nothing tells such a group from a newer one with one filter. */
+static void
+ignore_further_topics(const struct conn *c, struct http_conn *h, struct group_request *a)
+{
+    const struct group *g     = groups_find(server_groups(conn_server(c)), a->name);
+    const struct str    first = a->given[GROUP_TOPIC];
+    if (!g || !first.p || !str_eq(first, group_filter(g)))
+        return;
+    for (uint32_t i = 0; i < a->filter_count; i++)
+        h->as.ignores_topics |= !str_eq(a->filters[i], first);
+    a->filter_count = 0;
+}
+
 /* ---- answers ---- */
 
 static const struct solo_call group_call;
@@ -262,7 +276,7 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         if (!group_request_may_read(c, g))
             continue;
         render(out, any ? STR(",{") : STR("{"));
-        group_request_render_group(g, out);
+        group_request_render_group(c, g, out);
         render(out, STR("}"));
         any = true;
     }
@@ -282,7 +296,7 @@ http_group(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return reply_refusal(c, h, &refusal);
     struct buf *out = &begin_group_call(h)->body;
     render(out, STR("{"));
-    group_request_render_group(g, out);
+    group_request_render_group(c, g, out);
     server_find_workers(c, g, on_workers_found);
     return ERR_OK;
 }
@@ -347,6 +361,8 @@ change_group(struct conn *c, struct http_conn *h, struct str verb, const struct 
     call->changed             = hash64(ask->name);
     render(&call->body, STR("{"));
     enum err e = group_request_change(c, verb, ask, &call->body, &refusal, HTTP_REF_CALL);
+    if (h->as.ignores_topics)
+        render_string(&call->body, "only_topic", ask->given[GROUP_TOPIC]);
     render(&call->body, STR("}\n"));
     return e == ERR_INVALID ? reply_refusal(c, h, &refusal) : wait_for_disk(c, h, e);
 }
@@ -520,6 +536,8 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     }
     if (!server_group_is_known(c, str_eq(verb, STR("take")) ? a.name : STR("")))
         return retry_later(h);
+    if (end == ask->param.n)
+        ignore_further_topics(c, h, &a);
     if (end == ask->param.n || group_request_is_change_verb(verb))
         return change_group(c, h, verb, &a);
     if (str_eq(verb, STR("retry-dead"))) {

@@ -12,14 +12,17 @@
 
 enum { COMMON_MAX = 5 };
 
-/* What depends on the request alone: whether its body counted, and what a page of an allowed
+/* What depends on the request alone: whether all of it counted, and what a page of an allowed
  * origin needs to see the answer. */
 static size_t
 add_common(const struct http_reply_as *as, uint16_t status, struct http_header *header)
 {
     size_t n = 0;
-    if (as->unread && status < 400)
-        header[n++] = (struct http_header){STR("Hearsay-Ignored"), STR("body")};
+    if ((as->unread || as->ignores_topics) && status < 400) {
+        struct str both = STR("body, topic"), one = as->unread ? STR("body") : STR("topic");
+        header[n++] = (struct http_header){STR("Hearsay-Ignored"),
+                                           as->unread && as->ignores_topics ? both : one};
+    }
     if (as->coded) /* RFC 9110 12.5.3 */
         header[n++] = (struct http_header){STR("Accept-Encoding"), STR("identity")};
     if (status == 401) /* for Basic, a browser opens a dialog of its own */

@@ -249,7 +249,7 @@ show_group(struct conn *c, struct json_conn *j, const struct group_request *requ
     struct json_take *t = begin_take(c, j, ref);
     t->is_question      = true;
     render(&t->text, STR("{\"type\":\"group\","));
-    group_request_render_group(g, &t->text);
+    group_request_render_group(c, g, &t->text);
     server_find_workers(c, g, on_workers_found);
     return ERR_OK;
 }

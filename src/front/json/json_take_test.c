@@ -123,7 +123,8 @@ ALWAYS(bool, group_request_settle, true, UNUSED const struct conn *c, UNUSED str
        UNUSED struct group_result *result)
 ALWAYS(bool, group_request_check_answers, true, UNUSED const struct group_answers *answers,
        UNUSED struct group_refusal *wrong)
-NOTHING(group_request_render_group, UNUSED const struct group *g, UNUSED struct buf *out)
+NOTHING(group_request_render_group, UNUSED const struct conn *c, UNUSED const struct group *g,
+        UNUSED struct buf *out)
 NOTHING(group_request_render_lease, UNUSED const struct conn *c, UNUSED uint64_t group,
         UNUSED struct mark m, UNUSED uint32_t attempt, UNUSED struct buf *out)
 NOTHING(group_request_render_workers, UNUSED const struct group_workers *crew,

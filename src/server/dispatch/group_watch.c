@@ -27,6 +27,16 @@ log_warnings(const struct server *s, struct group *g)
     }
 }
 
+static void
+log_ignored_pause(const struct server *s, struct group *g)
+{
+    char sentence[GROUP_SENTENCE_BYTES];
+    bool is_ignored = group_is_pause_ignored(s, g, sentence);
+    if (is_ignored && group_logged(g)[GROUP_LOGGED_PAUSE].level == 0)
+        tracef(TRACE_WARN, "the work group %s", sentence);
+    group_logged(g)[GROUP_LOGGED_PAUSE].level = is_ignored;
+}
+
 /* Partial figures would look like a queue that empties and fills again. */
 static struct group *
 next_counted(const struct server *s, size_t *at)
@@ -43,6 +53,9 @@ group_watch_log(struct server *s)
     size_t at = 0;
     for (struct group *g; (g = next_counted(s, &at));)
         log_warnings(s, g);
+    at = 0;
+    for (struct group *g; (g = groups_next(server_groups(s), &at));)
+        log_ignored_pause(s, g);
 }
 
 void

@@ -257,6 +257,17 @@ def test_tokens_that_expire(cluster, connect):
     assert all(reader.bodies(2) == [b"before", b"after"] for reader in readers)
 
 
+@pytest.mark.ci
+@pytest.mark.both_engines
+def test_a_worker_does_not_lose_a_topic_in_silence(cluster, connect):
+    # Broken if a worker starts although its group lacks one of its topics.
+    [broker] = cluster.make(1)
+    assert broker.http("POST", "/groups/g?topic=a").status == 200
+    for c in connect(broker):
+        for topics in ["a", "b"], ["b", "a"]:
+            assert c.work("g", lambda job: None, topic=topics).error().code == "other_topic"
+
+
 @pytest.mark.long
 @pytest.mark.both_engines
 def test_the_results_of_jobs(cluster, connect):

@@ -254,3 +254,19 @@ def test_the_command_reports_a_failure_although_its_log_is_closed(broker):
     [letter] = broker.poll("$dead/g/#", wait=30)[0]
     worker.end()
     assert letter["meta"]["dead-reason"] == "exit code 1"
+
+
+@pytest.mark.ci
+def test_the_command_can_keep_its_errors_out_of_dead_letters(broker):
+    # Broken if readers of the dead letters see what the command has printed, or the operator's log lacks it.
+    make(broker, attempts=1)
+    command = "--", "sh", "-c", "echo password=sesame >&2; exit 3"
+    worker = Client("work", "--port", str(broker.port), "--group", "g", "--no-stderr-reason", *command)
+    try:
+        broker.publish("t/a", "x")
+        [letter] = broker.poll("$dead/g/#", wait=30)[0]
+        worker.wait_err("password=sesame")
+    finally:
+        worker.signal(15)
+        worker.end()
+    assert letter["meta"]["dead-reason"] == "exit code 3"

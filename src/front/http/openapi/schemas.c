@@ -272,7 +272,7 @@ static const struct api_field worker[] = {
 };
 
 static const struct api_field group_warning[] = {
-    {"code", "string", "lost, retention, limit, dead or late"},
+    {"code", "string", "lost, retention, limit, dead, late or pause"},
     {"text", "string", "what is wrong, and what to do"},
     {0},
 };
@@ -346,6 +346,8 @@ static const struct api_field group_rewound[] = {
 static const struct api_field group_defined[] = {
     {"group", "string", ""},
     {"new", "boolean", "false if the group existed before"},
+    {"only_topic?", "string",
+     "the group's one filter, if the request's further topics were ignored"},
     {0},
 };
 
