@@ -1,6 +1,7 @@
 /* `hearsay export`: writes all messages of a broker as JSON lines, or as a CSV table. */
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "cli/args/range_options.h"
 #include "cli/cli.h"
@@ -185,6 +186,21 @@ export_messages(const struct options *o, struct hearsay *h, const struct range_o
     return code;
 }
 
+/* Scripts for version 0.4.0 may expect the variable to work here, and others set it for `import`.
+ */
+static void
+warn_of_history_variable(const struct options *o)
+{
+    const char      *variable = getenv("HEARSAY_HISTORY");
+    const struct str value    = text_clean_value(str_of(variable ? variable : ""));
+    bool             is_yes;
+    if (value.n == 0 || options_value(o, "history")->flags > 0 ||
+        (text_to_flag(value, &is_yes) && !is_yes))
+        return;
+    cli_sayf(o, "warning: HEARSAY_HISTORY is ignored, so the command exports messages: give "
+                "--history to export readings, or unset the variable\n");
+}
+
 static bool
 check_form(const struct options *o)
 {
@@ -208,6 +224,7 @@ cli_export(int argc, char **argv)
     int             code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    warn_of_history_variable(&o);
     if (!cli_check_reading_options(&o, reading_options))
         return EXIT_USAGE;
     struct range_options part;

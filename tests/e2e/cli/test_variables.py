@@ -64,6 +64,23 @@ def test_a_script_with_the_variables_of_other_commands(cluster: Cluster, tmp_pat
     assert run("delete", "--topic", "u") == "1 message would be deleted\n"
 
 
+def test_an_export_warns_of_the_variable_that_it_ignores(cluster: Cluster) -> None:
+    # Broken if a job that has exported readings with 0.4.0 writes messages without a word.
+    [broker] = cluster.make(1, args=ON)
+    broker.publish("t", "1")
+    for value, flags, warns in (
+        ("1", [], True),
+        ("yes", ["--quiet"], True),
+        ("1", ["--history"], False),
+        ("1", ["--history=no"], False),
+        *((value, [], False) for value in ("", " ", "no", "0", "False")),
+    ):
+        words = ["export", "--data", str(broker.data), *flags]
+        done, plain = hearsay(*words, env={"HEARSAY_HISTORY": value}), hearsay(*words)
+        assert (done.returncode, done.stdout) == (0, plain.stdout)
+        assert bool(re.search("HEARSAY_HISTORY.*--history", done.stderr)) == warns, (value, flags)
+
+
 def test_a_dry_run_by_variable_changes_no_section(cluster: Cluster) -> None:
     # Broken if a script that only checks its sections with 0.4.0 applies them after the upgrade.
     [broker] = cluster.make(1, args=["--shared-sections", "yes"])
