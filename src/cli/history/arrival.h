@@ -1,8 +1,9 @@
 /* arrival.h - checks that the broker has kept every series of an import.
  *
  * A script may remove the old database after the exit code 0.  So a series may lose only readings
- * that are older than the option statistics allows.  The broker's answers to the pages do not show
- * that, because it may also drop a series that it has accepted, to make room for others. */
+ * that are older than the option statistics allows, unless the operator has asked for that with
+ * `statistics = no`.  The broker's answers to the pages are not enough to check this, because it
+ * may also drop a series that it has accepted, to make room for others. */
 #ifndef CLI_DATA_ARRIVAL_H
 #define CLI_DATA_ARRIVAL_H
 
@@ -18,8 +19,10 @@ struct arrival {
 };
 
 /* Call this after the last page.  Returns false, after saying why, if a series is missing or may
- * be. */
+ * be.  The series with `statistics = no` are only reported. */
 bool arrival_check(struct history_input *in, struct hearsay *h, const struct options *o,
                    const struct arrival *a);
+/* Reports those series for a dry run. */
+void arrival_predict(struct history_input *in, struct hearsay *h, const struct options *o);
 
 #endif

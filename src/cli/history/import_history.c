@@ -372,6 +372,8 @@ report(struct history_input *in, const struct options *o, const struct sender *s
                  "left out %llu entr%s of topics that begin with $: choose other "
                  "topics, or for line protocol add --database NAME\n",
                  (unsigned long long)reserved_count, reserved_count == 1 ? "y" : "ies");
+    if (is_dry_run(o) && !in->is_offline)
+        arrival_predict(in, sum->h, o);
     const bool is_complete = (is_dry_run(o) || arrival_check(in, sum->h, o, a)) &&
                              in->spool.refused_count + reserved_count == 0;
     if (in->bad_count > 0)

@@ -106,6 +106,18 @@ compare_times(const void *a, const void *b)
 }
 
 static void
+count_points(struct spool_name *topic, const struct samples *list)
+{
+    topic->point_count += list->count;
+    for (const struct sample *s = list->at; s < list->at + list->count; s++) {
+        bool has_value = false;
+        for (uint32_t i = 0; i < s->count && !has_value; i++)
+            has_value = s->reading[i].kind != READING_END;
+        topic->empty_count += !has_value;
+    }
+}
+
+static void
 pack_items(struct packer *p)
 {
     struct samples *list         = &p->points;
@@ -130,6 +142,8 @@ pack_items(struct packer *p)
         }
         point->reading[point->count++] = p->items[i].reading;
     }
+    if (list->count > 0)
+        count_points(p->items->name->topic, list);
     for (size_t done = 0; done < list->count && !p->has_ended;)
         done += add_part(p, p->items->topic, list->at + done, list->count - done);
     p->reading_count += p->item_weight;
@@ -148,6 +162,8 @@ point_pages_send(struct spool *spool, size_t bytes_max, page_sender *send, void 
                        {.send = send, .ctx = ctx},
                        .items = mem_new(items_max * sizeof *p.items),
                        .coder = block_coder_new()};
+    for (size_t i = 0; i < spool->names.count; i++)
+        spool->name[i]->point_count = spool->name[i]->empty_count = 0;
     spool_rewind(spool);
     for (struct spooled item; !p.has_ended && spool_next(spool, &item);) {
         if (p.item_weight >= items_max ||

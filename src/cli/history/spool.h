@@ -67,6 +67,10 @@ struct spool_name {
     int64_t              given_ns;     /* the latest time that was added, or that was read */
     bool                 keeps_last;   /* of a topic's repeats */
     int64_t              last_text_ns; /* INT64_MIN without a text */
+
+    /* These belong to a topic. */
+    bool     is_excluded;              /* see exclusions.h */
+    uint64_t point_count, empty_count; /* that were sent; the latter have no value, only ends */
 };
 
 struct spooled {

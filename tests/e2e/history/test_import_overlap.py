@@ -1,9 +1,12 @@
 """What an import makes of the readings that the broker has, and of those that it refuses (docs/reference/IMPORT.md)."""
 
+import re
+
 import pytest
 
 from support.charts import DAY, HOUR, ON, import_text, iso, listed, midnight, points, publish, settle
 from support.cluster import BIN, Broker, Cluster, wait_for
+from support.mixed_cluster import RELEASE_0_4
 from support.releases import build
 
 START, QUARTER = midnight(3), 900
@@ -124,7 +127,7 @@ def test_line_protocol_may_change_its_tags(broker: Broker) -> None:
 def test_an_import_fails_if_it_leaves_a_series_out(cluster: Cluster, tmp_path) -> None:
     # Broken if a script that removes the old database after exit code 0 loses a series.
     config = tmp_path / "rules.conf"
-    config.write_text('statistics = 1y\n[topic "private/#"]\nstatistics = no\n')
+    config.write_text('statistics = 1y\n[topic "private/#"]\nretention = 1d\n')
     broker, good = cluster.make(1, args=["--config", str(config)])[0], f"m,topic=t v=1 {START}\n"
     old = START - 400 * DAY
     wide = "m,topic=wide " + ",".join(f"f{i}=1" for i in range(1000)) + f" {START}\n"
@@ -144,7 +147,7 @@ def test_an_import_fails_if_it_leaves_a_series_out(cluster: Cluster, tmp_path) -
 def test_an_import_fails_if_it_leaves_a_series_of_texts_out(cluster: Cluster, tmp_path) -> None:
     # Broken if texts are lost in silence, or if a failed import that has stored something conceals its undo.
     config = tmp_path / "rules.conf"
-    config.write_text('statistics = 1y\nreadings = 1y\n[topic "private/#"]\nstatistics = no\n')
+    config.write_text('statistics = 1y\nreadings = 1y\n[topic "private/#"]\nretention = 1d\n')
     broker, good = cluster.make(1, args=["--config", str(config)])[0], f'm,topic=t v=1,s="a b" {START}\n'
     old, long = START - 400 * DAY, "x" * 100
     assert "older than" in import_text(broker, f'{good}m,topic=t s="c d" {old}\n')
@@ -157,6 +160,38 @@ def test_an_import_fails_if_it_leaves_a_series_of_texts_out(cluster: Cluster, tm
         said = import_text(broker, f"{good}{lines}\n", code=1)
         assert word in said and "keeps, too" not in said
     assert "to undo it" in import_text(broker, f"{good}m,topic=private/a v=1 {START}\n", "--quiet", code=1)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("release", [None, RELEASE_0_4, "cae38b3d"], ids=["this", "0.4.0", "0.5.0"])
+def test_statistics_no_alone_fails_no_import(cluster: Cluster, tmp_path, release: str | None) -> None:
+    # Broken if a nightly import fails for a topic that the operator has excluded, or if that hides another loss.
+    config = tmp_path / "rules.conf"
+    config.write_text(
+        'statistics = 1y\nreadings = 1y\n[topic "private/#"]\nstatistics = no\n[topic "private/brief"]\nretention = 1d\n'
+        '[topic "private/kept"]\nstatistics = yes\n[topic "$influx/home/+/secret/#"]\nstatistics = no\n'
+    )
+    [broker] = cluster.make(1, args=["--config", str(config)], program=build(release) if release else BIN)
+    good = f'm,topic=t v=1,s="a b" {START}\nm,topic=private/a v=1 {START}\nm,topic=private/b s="a b" {START}\n'
+    for text, *options in (
+        [good],
+        [good, "--quiet"],
+        [good, "--dry-run"],
+        [good, "--fill-gaps"],
+        [table(range(-30000, 0)), "--topic", "private/a"],
+        [f'{{"topic":"private/a","time":"{iso(START)}","body":"1"}}\n'],
+        [f'm v=1 {START}\nsecret,k=a v=1,s="a b" {START}\n', "--database", "home"],
+    ):
+        assert re.search(r"series, such as \S*(private/a|secret).*statistics = no", import_text(broker, text, *options))
+    losses = [
+        f"m,topic=private/brief v=1 {START}",
+        f'm,topic=private/brief s="a b" {START}',
+        f"m,topic=private/kept v=1 {START - 400 * DAY}",
+    ]
+    if release != RELEASE_0_4:  # That release does not report the texts beyond its limit.
+        losses.append("\n".join(f'm,topic=wide f{i}="a b" {START + i}' for i in range(1300)))
+    for lines in losses:
+        assert "statistics = no" in import_text(broker, f"{good}{lines}\n", "--quiet", code=1)
 
 
 @pytest.mark.long
