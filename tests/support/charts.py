@@ -71,6 +71,14 @@ def query(path: str, sql: str) -> list[Any]:
         return db.execute(sql).fetchall()
 
 
+def drop_single_readings(broker: Broker, which: str = "true") -> None:
+    """Leaves only the rows of the blocks that meet the SQL condition, as if their readings had aged out."""
+    broker.stop()
+    with contextlib.closing(sqlite3.connect(path_of(broker))) as db, db:
+        db.execute(f"DELETE FROM statistics_blocks WHERE {which}")
+    broker.start()
+
+
 def rows(broker: Broker) -> list[Any]:
     """Leaves out the hours of the last two hours, which the brokers close at slightly different times."""
     settle(broker)

@@ -361,18 +361,6 @@ condition_compute(const struct influx_node *n, const struct influx_scope *scope)
     return tag.n > 0 ? value_of_text(tag) : VALUE_NONE;
 }
 
-struct influx_value
-condition_compute_word(const struct influx_run *r, const struct influx_node *n,
-                       const struct influx_scope *scope)
-{
-    const struct influx_value value = condition_compute(n, scope);
-    if (r->word_fields.count == 0 || n->kind != NODE_NAME || value.type != TYPE_FLOAT ||
-        (value.number != 0 && value.number != 1) ||
-        !names_find(&r->word_fields, scope->series->name, n->text))
-        return value;
-    return value_of_text(value.number == 1 ? STR("on") : STR("off"));
-}
-
 /* ---- deciding ---- */
 
 bool
@@ -396,10 +384,12 @@ matches_with_cache(struct influx_run *r, const struct influx_node *pattern, stru
 static bool
 compare(struct influx_run *r, const struct influx_node *n, const struct influx_scope *scope)
 {
-    struct influx_value left  = n->right->kind == NODE_PATTERN
-                                    ? condition_compute_word(r, n->left, scope)
-                                    : condition_compute(n->left, scope);
+    struct influx_value left  = condition_compute(n->left, scope);
     struct influx_value right = condition_compute(n->right, scope);
+    if (n->right->kind == NODE_PATTERN && words_surround(r, n->left, scope)) {
+        left                  = words_compute(r, n->left, scope);
+        r->has_matched_a_word = true;
+    }
     bool is_word = n->right->is_word && n->has_fields && scope->series->input != INPUT_WRITTEN;
     if (is_word && value_is_number(left))
         right = VALUE_FLOAT(n->right->number);

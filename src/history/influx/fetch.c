@@ -20,7 +20,7 @@ enum { STEPS_A_READ = 100000 }; /* nested subqueries multiply their reads */
 static bool
 has_probed_enough(struct influx_run *r)
 {
-    return r->stage != STAGE_READ && r->input == INPUT_MQTT && r->found_count > 0 &&
+    return r->stage == STAGE_PROBE && r->input == INPUT_MQTT && r->found_count > 0 &&
            fold_has_enough(r, r->filter[INPUT_MQTT]);
 }
 
@@ -63,6 +63,17 @@ fetch_read_times(const struct influx_run *r)
 {
     const struct span ns = find_read_ns(r);
     return (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+}
+
+static struct span
+find_times_of_all_reads(struct influx_run *r)
+{
+    struct span times = SPAN_NONE;
+    for (r->reach = 0; r->reach <= INFLUX_REACH_MAX; r->reach++)
+        if (r->reach == 0 || r->has_reach[r->reach])
+            times = span_hull(times, fetch_read_times(r));
+    r->reach = 0;
+    return times;
 }
 
 struct grid
@@ -137,11 +148,15 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
                              .need = NEEDS_NAMES};
     q.grid                = fetch_grid(r);
     q.probe               = stage == STAGE_PROBE ? r->probe : PROBE_NONE;
-    q.find_twin           = sources_find_twin;
-    q.twin_ctx            = r;
     fold_connect(r);
-    if (stage > STAGE_PLAN)
+    if (stage == STAGE_SPANS || stage == STAGE_DAYS)
+        shared_days_ask(r, &q, find_times_of_all_reads(r));
+    else if (stage == STAGE_NUMBERS)
+        words_ask_for_numbers(r, &q);
+    else if (stage > STAGE_PLAN)
         (influx_is_deletion(r->statement) ? changes_ask_for_readings : ask_for_readings)(r, &q);
+    if (!series_query_is_survey(&q))
+        sources_describe_twins(r, &q);
     r->found       = SPAN_NONE;
     r->found_count = 0;
 
@@ -235,17 +250,10 @@ begin_next_probe(struct influx_run *r)
 
 /* A probe of the log cannot know when it has seen all groups, so it needs a statement with one. */
 static bool
-start_reading(struct influx_run *r)
+begin_first_probe(struct influx_run *r)
 {
     const struct str mqtt = r->filter[INPUT_MQTT], written = r->filter[INPUT_WRITTEN];
-    r->times_ns = r->parent ? span_common(r->own_ns, find_read_ns(r->parent)) : r->own_ns;
-    if (r->grid.step_ms > 0 && r->times_ns.until == INT64_MAX)
-        r->times_ns.until = influx_ns_of(r->query->request.now.ms + 1) - 1;
-    portions_begin(r);
-    r->window     = SPAN_ALL;
-    r->probe      = PROBE_NONE;
-    r->read_count = r->reach = 0;
-    r->stage                 = r->field_count > 0 ? STAGE_READ : STAGE_WRITE;
+    r->stage = r->field_count > 0 ? STAGE_READ : STAGE_WRITE;
     if (r->field_count == 0 || r->child_count > 0 || (mqtt.p && written.p))
         return false;
     if (!mqtt.p)
@@ -254,6 +262,31 @@ start_reading(struct influx_run *r)
                begin_read(r, STAGE_PROBE, INPUT_WRITTEN);
     return (filter_is_literal(mqtt) || r->is_one_mqtt_group) &&
            (kept_rows_needed(r) > 0 || plan_has_only(r, FUNCTION_LAST)) && begin_next_probe(r);
+}
+
+static bool
+read_shared_days(struct influx_run *r)
+{
+    return shared_days_are_possible(r, find_times_of_all_reads(r))
+               ? begin_read(r, STAGE_DAYS, INPUT_WRITTEN)
+               : begin_first_probe(r);
+}
+
+static bool
+start_reading(struct influx_run *r)
+{
+    const bool has_statistics = r->query->request.rules != NULL;
+    r->times_ns = r->parent ? span_common(r->own_ns, find_read_ns(r->parent)) : r->own_ns;
+    if (r->grid.step_ms > 0 && r->times_ns.until == INT64_MAX)
+        r->times_ns.until = influx_ns_of(r->query->request.now.ms + 1) - 1;
+    portions_begin(r);
+    r->window     = SPAN_ALL;
+    r->probe      = PROBE_NONE;
+    r->read_count = r->reach = 0;
+    if (!r->has_guests || r->field_count == 0 || span_is_empty(find_times_of_all_reads(r)))
+        return begin_first_probe(r);
+    shared_days_begin(r, has_statistics);
+    return has_statistics ? begin_read(r, STAGE_SPANS, INPUT_WRITTEN) : read_shared_days(r);
 }
 
 static void
@@ -298,9 +331,29 @@ continue_reading(struct influx_run *r)
         influx_charge(r, STEPS_A_READ);
         return false;
     }
+    if (r->portion.state != PORTION_TOO_LARGE && words_need_check(r))
+        return begin_read(r, STAGE_NUMBERS, INPUT_MQTT);
     if (!portions_read_again(r))
         r->stage = STAGE_METERS;
     return false;
+}
+
+/* A pattern that has taken a number for a word has also misled the probe and the census. */
+static void
+end_search_for_numbers(struct influx_run *r)
+{
+    r->stage = STAGE_READ;
+    if (!r->has_found_numbers || !r->has_matched_a_word)
+        return;
+    r->window     = SPAN_ALL;
+    r->read_count = 0;
+    if (r->portion.state == PORTION_PART) {
+        fold_drop_portion(r);
+        r->portion.seen = SPAN_NONE;
+    } else {
+        fold_clear(r);
+        portions_begin(r);
+    }
 }
 
 bool
@@ -332,6 +385,11 @@ fetch_advance(struct influx_run *r)
         break;
     case STAGE_START:
         return start_reading(r);
+    case STAGE_SPANS:
+        return read_shared_days(r);
+    case STAGE_DAYS:
+        shared_days_warn(r, find_times_of_all_reads(r));
+        return begin_first_probe(r);
     case STAGE_PROBE:
         if (r->input == INPUT_MQTT && begin_next_probe(r))
             return true;
@@ -341,6 +399,9 @@ fetch_advance(struct influx_run *r)
         if (r->statement->kind == STATEMENT_SELECT)
             return continue_reading(r);
         r->stage = STAGE_WRITE;
+        break;
+    case STAGE_NUMBERS:
+        end_search_for_numbers(r);
         break;
     case STAGE_METERS:
         return meters_plan_read(r) && influx_charge(r, STEPS_A_READ);

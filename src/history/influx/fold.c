@@ -28,7 +28,7 @@ find_group(struct influx_run *r, const struct influx_series *s, struct str measu
     struct influx_group *g = names_attach(r, name, sizeof *g + count * sizeof *s->tag);
     g->input               = s->input;
     g->series = (struct influx_series){INPUT_SUBQUERY, name->text, .measurement = name->owner,
-                                       (void *)(g + 1), count};
+                                       .tag = (void *)(g + 1), count};
     for (uint32_t i = 0; i < count; i++) {
         const struct str tag = r->dimensions.at[i]->text;
         g->series.tag[i]     = (struct influx_tag){tag, sources_find_tag(s, tag)};
@@ -232,15 +232,6 @@ convert_reading(struct influx_run *r, const struct reading *reading, enum influx
 }
 
 static void
-on_words(void *run, struct str topic, uint32_t field)
-{
-    struct influx_run *r = run;
-    if ((r->call_count == 0 || condition_has_fields(r)) && r->input == INPUT_MQTT &&
-        r->query->request.keeps_texts)
-        names_add(r, &r->word_fields, topic, r->field[field]);
-}
-
-static void
 on_sample(void *run, const struct feed *feed, const struct sample *sample,
           const struct reading *const *readings)
 {
@@ -251,7 +242,8 @@ on_sample(void *run, const struct feed *feed, const struct sample *sample,
         r->value[i] = readings[i] ? convert_reading(r, readings[i], r->field_type[i]) : VALUE_NONE;
         has_reading |= readings[i] != NULL;
         if (readings[i] && reading_is_word(readings[i]))
-            on_words(r, feed->leg.to, i);
+            words_note(r, feed->leg.to, i);
+        r->has_met_0_or_1 |= r->value[i].type == TYPE_FLOAT && !number_is_other(r->value[i].number);
     }
     struct influx_series *s = has_reading ? find_series(r, feed->leg.to) : NULL;
     if (s)
@@ -264,7 +256,7 @@ static bool
 judge_bare_row(struct influx_run *r, const struct influx_series *s, const struct series_sum *sum)
 {
     const struct summary *v = &sum->values;
-    if ((r->source->query.need == NEEDS_MESSAGES || s->twin.n > 0) && r->window.from == -FAR_MS)
+    if ((r->source->query.need == NEEDS_MESSAGES || s->twin) && r->window.from == -FAR_MS)
         influx_warn(r, WARNING_ROWS,
                     "some single readings of this range are gone, so the rows of 5 minutes or of "
                     "an hour stand for them: the option readings keeps them for longer");
@@ -273,6 +265,7 @@ judge_bare_row(struct influx_run *r, const struct influx_series *s, const struct
     bool is_boolean = r->field_type[sum->field] == TYPE_BOOLEAN && s->input == INPUT_WRITTEN;
     r->value[sum->field] =
         is_boolean ? value_cast(v->last, TYPE_BOOLEAN) : VALUE_FLOAT(summary_mean(v));
+    r->has_met_0_or_1 |= !number_is_other(summary_mean(v));
     return condition_holds(r, s, r->value);
 }
 
@@ -401,7 +394,7 @@ fold_connect(struct influx_run *r)
                              on_clear,
                              .find_last_ms   = find_last_ms,
                              .find_needed_ns = kept_rows_needed(r) > 0 ? find_needed_ns : NULL,
-                             .on_words       = on_words,
+                             .on_words       = words_note,
                              .room           = r->query->request.room};
     r->recent = NULL;
     report_to_source(r);

@@ -120,15 +120,10 @@ begin_call(struct influx_run *r, const struct influx_call *call)
     const struct influx_node    *kind    = call->aggregate->left->next;
     r->reach                             = call->reach;
 
-    const struct series_query q = {r->filter[r->input],
-                                   &r->field[call->field],
-                                   1,
-                                   MATCH_FLAT_NAME,
-                                   fetch_read_times(r),
-                                   .grid = fetch_grid(r),
-                                   request->rules,
-                                   .find_twin = sources_find_twin,
-                                   r};
+    struct series_query q = {r->filter[r->input], &r->field[call->field], 1,
+                             MATCH_FLAT_NAME,     fetch_read_times(r),    .grid = fetch_grid(r),
+                             request->rules};
+    sources_describe_twins(r, &q);
     fold_connect(r);
     blob_keep(request->topic_rules);
     r->figures = series_figures_new(&q, request->topic_rules, request->now,

@@ -118,7 +118,9 @@ free_run(struct influx_run *r)
                                      &r->keys,
                                      &r->dimensions,
                                      &r->groups,
+                                     &r->days,
                                      &r->word_fields,
+                                     &r->sought_topics,
                                      &r->candidates,
                                      &r->list};
     for (uint32_t i = 0; i < r->child_count; i++)

@@ -7,6 +7,8 @@
  *     query.c       runs the statements of a request one after another
  *     fetch.c       takes a statement through its stages, and chooses its reads
  *     sources.c     finds the *series* that FROM stands for, each with a measurement and tags
+ *     shared_days.c finds the days on which a named policy leaves out the points of its twin
+ *     words.c       finds the fields whose 0 and 1 stand for "off" and "on"
  *     condition.c   takes WHERE apart, and evaluates expressions
  *     plan.c        finds the columns and calls of a SELECT
  *     fold.c        brings each reading to its *group*, which is a series of the answer
@@ -168,13 +170,17 @@ struct influx_names {
 enum influx_input { INPUT_WRITTEN, INPUT_MQTT, INPUT_SUBQUERY };
 
 struct influx_series {
-    enum influx_input  input;
-    struct str         name; /* orders readings of the same time */
-    struct str         twin; /* the same series under the other name of the default policy */
-    struct str         database, policy, measurement;
-    struct influx_tag *tag; /* sorted by their keys */
+    enum influx_input input;
+    struct str        name; /* orders readings of the same time */
+    /* The same series under the other name of the default policy, or NULL. */
+    struct influx_series *twin;
+    struct span           days; /* enclose its points; see shared_days.c */
+    struct str            database, policy, measurement;
+    struct str         stored_policy; /* as in its topic; `policy` calls the default one autogen */
+    struct influx_tag *tag;           /* sorted by their keys */
     uint32_t           tag_count;
     bool               is_chosen; /* FROM stands for this written series */
+    bool               is_guest;  /* only by naming the policy of its twin */
     bool is_sorted_by_name;       /* before the time, as InfluxDB lists the totals of a subquery */
     /* An MQTT topic belongs to mqtt_consumer, and to a measurement of its own name. */
     struct influx_group *group[2];
@@ -259,9 +265,12 @@ enum influx_stage {
     STAGE_MQTT_NAMES,    /* does the same for MQTT topics, if the plan depends on them */
     STAGE_PLAN,          /* of the subqueries, and then of the statement */
     STAGE_START,         /* a subquery comes back here each time that its parent reads it */
-    STAGE_PROBE,         /* finds out which part of the range the statement needs */
-    STAGE_READ,          /* once for each input and reach */
-    STAGE_METERS,        /* the reads of increase() and average() */
+    STAGE_SPANS,         /* this and the next one are the reads of shared_days.c */
+    STAGE_DAYS,
+    STAGE_PROBE,   /* finds out which part of the range the statement needs */
+    STAGE_READ,    /* once for each input and reach */
+    STAGE_NUMBERS, /* the read of words.c, after those of a portion */
+    STAGE_METERS,  /* the reads of increase() and average() */
     STAGE_WRITE,
     STAGE_CHANGE, /* the caller carries out the change */
     STAGE_CHANGED,
@@ -303,7 +312,7 @@ struct influx_run {
     struct influx_names measurements; /* the written ones, by database */
     struct influx_names fields, keys; /* of all sources; only SHOW has owners: measurements */
     struct str          filter[INPUT_SUBQUERY]; /* p is NULL if the input is not read */
-    bool                has_consumer, has_topic_sources, has_twins;
+    bool                has_consumer, has_topic_sources, has_twins, has_guests;
     bool                has_mqtt_topic; /* a topic has matched FROM */
     struct map          verdicts;       /* on topics and on patterns */
     /* The series whose fields are being listed, and the series under whose name they are kept. */
@@ -352,9 +361,17 @@ struct influx_run {
     struct series_figures *figures;       /* of the current call and input, or NULL */
     uint32_t               figures_index; /* counts through the inputs of all calls */
 
+    /* shared_days.c */
+    struct influx_names days; /* bitmaps of the days with points, by series and first day */
+
+    /* words.c */
+    struct influx_names word_fields;   /* by MQTT topic; for a plain SELECT or a condition */
+    struct influx_names sought_topics; /* of the current read */
+    uint32_t            checked_count, sought_count; /* of the fields */
+    bool                has_met_0_or_1, has_matched_a_word, has_found_numbers;
+
     /* fold.c */
-    struct influx_names   groups;      /* by measurement and the values of their tags */
-    struct influx_names   word_fields; /* by MQTT topic; for a plain SELECT or a condition */
+    struct influx_names   groups; /* by measurement and the values of their tags */
     struct influx_series *recent;
     struct influx_value  *value; /* of the current sample, by field */
     uint32_t              used_group_count, serial, found_count;
@@ -393,6 +410,7 @@ enum influx_warning {
     WARNING_HELD,
     WARNING_GET,
     WARNING_TEXTS,
+    WARNING_SHARED_DAYS,
     WARNING_COUNT,
 };
 
@@ -474,8 +492,10 @@ void sources_choose(struct influx_run *r);
 void sources_collect_names(struct influx_run *r);
 /* Narrows the reads to the series that the resolved condition allows. */
 void sources_narrow(struct influx_run *r);
-/* Is the find_twin() of a read, after sources_narrow(). */
-struct str sources_find_twin(const void *run, struct str topic, uint8_t *room);
+/* Tells a read about the twins, which sources_narrow() finds. */
+void sources_describe_twins(const struct influx_run *r, struct series_query *q);
+/* Returns NULL unless the statement has listed this written topic. */
+struct influx_series *sources_find_written(const struct influx_run *r, struct str topic);
 /* These three concern the input that is being read. */
 bool sources_want_topic(struct influx_run *r, struct str topic);
 void sources_note_name(void *run, struct str topic, struct str path, unsigned kinds);
@@ -492,6 +512,36 @@ enum influx_type sources_type_of(unsigned kinds);
 void sources_use_tag(struct influx_run *r, struct str key);
 /* Warns if the statement, once it has read its sources, looks as if it was meant for points. */
 void sources_warn_of_topics(struct influx_run *r);
+
+/* ---- shared_days.c ---- */
+
+/* Completes the query and r->fold for the read of STAGE_SPANS or STAGE_DAYS.  `times` are the
+ * milliseconds that the statement reads. */
+void shared_days_ask(struct influx_run *r, struct series_query *q, struct span times);
+/* Forgets the days of earlier reads.  Without STAGE_SPANS, each series may have any day. */
+void shared_days_begin(struct influx_run *r, bool has_spans);
+/* Returns true if STAGE_DAYS can find a shared day. */
+bool shared_days_are_possible(const struct influx_run *r, struct span times);
+/* Warns if STAGE_DAYS has found one within the times. */
+void shared_days_warn(struct influx_run *r, struct span times);
+/* These two are the prefers_a_twin() and leaves_out() of a read. */
+bool shared_days_prefer_a_twin(const void *run, struct str topic);
+bool shared_days_leave_out(const void *run, struct str topic, int64_t ms);
+
+/* ---- words.c ---- */
+
+/* Is the on_words() of a fold. */
+void words_note(void *run, struct str topic, uint32_t field);
+/* Returns true if the answer so far depends on fields that STAGE_NUMBERS has not checked. */
+bool words_need_check(const struct influx_run *r);
+/* Completes the query and r->fold for the read of that stage. */
+void words_ask_for_numbers(struct influx_run *r, struct series_query *q);
+/* Returns true if the node is a field whose value in this scope stands among words. */
+bool words_surround(const struct influx_run *r, const struct influx_node *n,
+                    const struct influx_scope *scope);
+/* Does the same as condition_compute(), but turns such a field's 0 and 1 into "off" and "on". */
+struct influx_value words_compute(const struct influx_run *r, const struct influx_node *n,
+                                  const struct influx_scope *scope);
 
 /* ---- condition.c ---- */
 
@@ -528,9 +578,6 @@ bool condition_holds(struct influx_run *r, const struct influx_series *s,
 bool                condition_keep_verdict(struct influx_run *r, uint64_t key, bool is_yes);
 struct influx_value condition_compute(const struct influx_node  *n,
                                       const struct influx_scope *scope);
-/* The words "off" and "on" are stored as numbers.  Among other words, they become words again. */
-struct influx_value condition_compute_word(const struct influx_run *r, const struct influx_node *n,
-                                           const struct influx_scope *scope);
 /* Computes a time or a duration.  Returns false if the statement has failed. */
 bool condition_compute_ns(struct influx_run *r, const struct influx_node *n, int64_t *ns);
 

@@ -9,7 +9,8 @@
  *
  * A writer that names no policy writes to autogen.  So the database's default policy is read as if
  * its name were autogen, and so is a policy that the database lacks.  If no default has been set, a
- * source without a policy reads autogen, or else the only policy that its measurement has.
+ * source without a policy reads autogen, or else the only policy that its measurement has.  A
+ * source that names the default policy or autogen prefers that one to the other (shared_days.c).
  *
  * A panel usually shows a few of a measurement's series, and listing hundreds of others would take
  * a large part of its time.  So a SELECT first makes a *short list*, without the series whose tags
@@ -67,10 +68,11 @@ make_written_series(struct influx_run *r, struct influx_name *name)
     struct influx_series *s =
         names_attach(r, name, sizeof *s + key.tag_count * sizeof *s->tag + name->owner.n);
     *s = (struct influx_series){INPUT_WRITTEN, name->owner, .tag = (void *)(s + 1), key.tag_count};
-    uint8_t *text  = (uint8_t *)(s->tag + key.tag_count);
-    s->database    = str_copy(&text, key.database);
-    s->policy      = resolve_policy(r, key.database, str_copy(&text, key.policy));
-    s->measurement = str_copy(&text, key.measurement);
+    uint8_t *text    = (uint8_t *)(s->tag + key.tag_count);
+    s->database      = str_copy(&text, key.database);
+    s->stored_policy = str_copy(&text, key.policy);
+    s->policy        = resolve_policy(r, key.database, s->stored_policy);
+    s->measurement   = str_copy(&text, key.measurement);
     for (uint32_t i = 0; i < key.tag_count; i++) {
         s->tag[i].key   = str_copy(&text, key.tag[i].key);
         s->tag[i].value = str_copy(&text, key.tag[i].value);
@@ -98,6 +100,13 @@ sources_find_series(struct influx_run *r, struct str topic)
         *s                      = make_mqtt_series(name->owner, (void *)(s + 1));
     }
     return name->data;
+}
+
+struct influx_series *
+sources_find_written(const struct influx_run *r, struct str topic)
+{
+    const struct influx_name *name = names_find(&r->series[INPUT_WRITTEN], topic, STR(""));
+    return name ? name->data : NULL;
 }
 
 /* ---- written series ---- */
@@ -145,9 +154,9 @@ sources_begin(struct influx_run *r)
             continue;
         if (n->database.n == 0)
             n->database = s->database.n > 0 ? s->database : r->query->request.database;
-        n->policy =
-            resolve_policy(r, n->database, n->policy.n > 0 ? n->policy : r->query->request.policy);
-        n->literal = condition_find_literal(r, n);
+        n->named_policy = n->policy.n > 0 ? n->policy : r->query->request.policy;
+        n->policy       = resolve_policy(r, n->database, n->named_policy);
+        n->literal      = condition_find_literal(r, n);
         is_any |= database.n > 0 && !str_eq(database, n->database);
         database = n->database;
     }
@@ -390,11 +399,13 @@ sources_warn_of_topics(struct influx_run *r)
 bool
 sources_want_topic(struct influx_run *r, struct str topic)
 {
+    if (r->stage == STAGE_NUMBERS)
+        return names_find(&r->sought_topics, topic, STR("")) != NULL;
     if (portions_skip_topic(r, topic))
         return false;
     if (r->input == INPUT_WRITTEN && r->stage != STAGE_WRITTEN_NAMES) {
-        const struct influx_name *name = names_find(&r->series[INPUT_WRITTEN], topic, STR(""));
-        return name && name->data && ((const struct influx_series *)name->data)->is_chosen;
+        const struct influx_series *s = sources_find_written(r, topic);
+        return s && s->is_chosen;
     }
     uint64_t    hash    = hash64(topic);
     const void *verdict = map_get(&r->verdicts, hash);
@@ -533,29 +544,48 @@ name_twin(const struct influx_run *r, struct str topic, uint8_t *room)
     return twin;
 }
 
+/* Returns true if each source that stands for the series names the policy of its twin. */
+static bool
+is_guest(struct influx_run *r, const struct influx_series *s)
+{
+    for (const struct influx_node *n = r->statement->sources; n; n = n->next)
+        if (!str_eq(n->named_policy, s->twin->stored_policy) &&
+            has_measurement(r, n, s->database, s->measurement) && has_policy(r, n, s))
+            return false;
+    return true;
+}
+
 static void
 pair_with_twin(struct influx_run *r, struct influx_series *s)
 {
     uint8_t room[TOPIC_BYTES_MAX];
     if (sources_default_policy(r, s->database).n == 0)
         return;
-    const struct influx_name *other =
-        names_find(&r->series[INPUT_WRITTEN], name_twin(r, s->name, room), STR(""));
-    if (!other)
+    s->twin = sources_find_written(r, name_twin(r, s->name, room));
+    if (!s->twin)
         return;
-    s->twin      = other->owner;
+    s->is_guest  = is_guest(r, s);
     r->has_twins = true;
+    r->has_guests |= s->is_guest;
 }
 
-struct str
-sources_find_twin(const void *run, struct str topic, uint8_t *room)
+static struct str
+find_twin(const void *run, struct str topic, uint8_t *room)
 {
     const struct influx_run *r = run;
     if (room)
         return name_twin(r, topic, room);
-    const struct influx_name *name =
-        r->has_twins ? names_find(&r->series[INPUT_WRITTEN], topic, STR("")) : NULL;
-    return name && name->data ? ((const struct influx_series *)name->data)->twin : STR("");
+    const struct influx_series *s = r->has_twins ? sources_find_written(r, topic) : NULL;
+    return s && s->twin ? s->twin->name : STR("");
+}
+
+void
+sources_describe_twins(const struct influx_run *r, struct series_query *q)
+{
+    q->find_twin      = find_twin;
+    q->twin_ctx       = r;
+    q->prefers_a_twin = r->has_guests ? shared_days_prefer_a_twin : NULL;
+    q->leaves_out     = r->has_guests ? shared_days_leave_out : NULL;
 }
 
 void

@@ -74,9 +74,10 @@ struct influx_node {
     uint32_t                      index; /* among the fields, the calls or the patterns */
     const struct influx_function *function;
     struct influx_pattern        *pattern;
-    struct str                    literal;    /* the only measurement of a source, or p is NULL */
-    bool                          has_fields; /* a condition that tags alone do not decide */
-    bool                          is_word;    /* a string such as 'ON', which has a `number` */
+    struct str                    literal;      /* the only measurement of a source, or p is NULL */
+    struct str                    named_policy; /* of a source; its `policy` may become autogen */
+    bool                          has_fields;   /* a condition that tags alone do not decide */
+    bool                          is_word;      /* a string such as 'ON', which has a `number` */
 };
 
 enum influx_statement_kind {

@@ -158,26 +158,21 @@ find_tag_for_parent(const struct influx_run *r, uint32_t field)
                : VALUE_NONE;
 }
 
-static bool
-shows_words(const struct influx_run *r, const struct influx_node *n,
-            const struct influx_scope *scope)
-{
-    return r->word_fields.count > 0 && r->call_count == 0 && n->kind == NODE_NAME &&
-           names_find(&r->word_fields, scope->series->name, n->text);
-}
-
 static void
 pass_row_to_parent(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
 {
     struct influx_run *parent = r->parent;
     for (uint32_t i = 0; i < parent->field_count; i++)
         parent->value[i] = find_tag_for_parent(r, i);
-    for (uint32_t i = r->column_count; i-- > 0;)
-        if (r->column[i].outer_field < parent->field_count)
-            parent->value[r->column[i].outer_field] = condition_compute(r->column[i].node, scope);
-    for (uint32_t i = 0; r->word_fields.count > 0 && i < r->column_count; i++)
-        if (shows_words(r, r->column[i].node, scope))
-            names_add(r, &parent->word_fields, r->group->series.name, r->column[i].name);
+    for (uint32_t i = r->column_count; i-- > 0;) {
+        const struct influx_column *c = &r->column[i];
+        if (c->outer_field >= parent->field_count)
+            continue;
+        struct influx_value value = condition_compute(c->node, scope);
+        if (value.type == TYPE_FLOAT)
+            value.is_among_words = r->call_count == 0 && words_surround(r, c->node, scope);
+        parent->value[c->outer_field] = value;
+    }
     influx_charge(r, parent->node_count + parent->condition_node_count);
     r->group->series.is_sorted_by_name =
         parent->call_count == 0 && !parent->statement->sources->next &&
@@ -200,7 +195,7 @@ write_row(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
         render(&r->query->out, STR(","));
         answer_value(&r->query->out, r->call_count > 0
                                          ? condition_compute(r->column[i].node, scope)
-                                         : condition_compute_word(r, r->column[i].node, scope));
+                                         : words_compute(r, r->column[i].node, scope));
     }
 }
 

@@ -18,7 +18,10 @@ enum influx_type {
 
 struct influx_value {
     enum influx_type type;
-    uint32_t         text_bytes;
+    union {
+        uint32_t text_bytes;
+        uint32_t is_among_words; /* a float that a subquery has taken from a field of words */
+    };
     union {
         double         number;
         int64_t        integer; /* 0 or 1 for a boolean */
@@ -57,7 +60,7 @@ value_text(struct influx_value v)
 static inline struct influx_value
 value_of_text(struct str text)
 {
-    return (struct influx_value){TYPE_TEXT, (uint32_t)text.n, .text = text.p};
+    return (struct influx_value){TYPE_TEXT, .text_bytes = (uint32_t)text.n, .text = text.p};
 }
 
 /* Converts a number to the type.  It stays a float if it is too large for an integer. */

@@ -82,8 +82,14 @@ feed_samples(const struct feed *f, const struct sample *samples, size_t count)
     uint32_t              field[DECODED_READINGS_MAX]; /* of each reading of `before` */
     const struct sample  *before = NULL, *end = samples + count;
     bool                  counts_messages = feed_counts_messages(f), has_readings = false;
+    struct span           day         = SPAN_NONE;
+    bool                  is_left_out = false; /* that day */
     for (const struct sample *s = samples; s < end && !f->fold->is_stopped; s++) {
-        if (!feed_has_time(f, s->ms, s->ns))
+        if (f->query->leaves_out && !span_has(day, s->ms)) {
+            day         = span_around(s->ms, DAY_MS);
+            is_left_out = feed_leaves_out(f, s->ms);
+        }
+        if (is_left_out || !feed_has_time(f, s->ms, s->ns))
             continue;
         if (counts_messages && !s->is_point) {
             static const struct series_sum one = {.field = SERIES_MESSAGES, .values.count = 1};

@@ -44,6 +44,13 @@ feed_has_time(const struct feed *f, int64_t ms, uint32_t ns)
            ms < q->range.until - (ns + q->until_lead_ns >= MS_NS) && span_has(f->leg.times, ms);
 }
 
+/* Returns true if the answer prefers the twin on the day of this time. */
+static inline bool
+feed_leaves_out(const struct feed *f, int64_t ms)
+{
+    return f->query->leaves_out && f->query->leaves_out(f->query->twin_ctx, f->leg.to, ms);
+}
+
 /* Returns the index in the query of the field with this stored path, or SERIES_NO_FIELD. */
 uint32_t feed_find_field(const struct feed *f, struct str path);
 bool     feed_counts_messages(const struct feed *f);

@@ -23,6 +23,11 @@ enum series_need {
     NEEDS_MESSAGES, /* samples, and sums only where the samples are gone */
     NEEDS_FIGURES,  /* courses (course.h), which also take the readings before the range */
     NEEDS_NAMES,    /* only the names of the series */
+    /* The rest are *surveys*.  They only ask whether some reading exists, so the fold may get a
+     * reading twice, or one that a point has replaced. */
+    NEEDS_SPANS,   /* samples, and sums without values whose times enclose all other readings */
+    NEEDS_DAYS,    /* a sample or a sum for each day with readings */
+    NEEDS_NUMBERS, /* samples, and the calls of on_other_number() */
 };
 
 /* These bits are stored in statistics_kinds. */
@@ -43,6 +48,13 @@ reading_is_word(const struct reading *r)
     return r->kind == READING_TEXT && r->text.n > 0 &&
            !str_eq_nocase(r->text, STR("unavailable")) && !str_eq_nocase(r->text, STR("unknown")) &&
            !str_eq_nocase(r->text, STR("nan"));
+}
+
+/* The words "off" and "on" are stored as 0 and 1.  No word stands for any *other number*. */
+static inline bool
+number_is_other(double number)
+{
+    return number != 0 && number != 1;
 }
 
 static inline unsigned
@@ -77,7 +89,18 @@ struct series_query {
      * does not show, and that need not exist. */
     struct str (*find_twin)(const void *ctx, struct str topic, uint8_t *room);
     const void *twin_ctx;
+    /* The answer may prefer one twin, and leave out the other one's readings on the days that both
+     * have.  The first function returns true for both topics of such a pair, and the second for the
+     * topic and time that are left out.  Both are NULL if there is no such pair. */
+    bool (*prefers_a_twin)(const void *ctx, struct str topic);
+    bool (*leaves_out)(const void *ctx, struct str topic, int64_t ms);
 };
+
+static inline bool
+series_query_is_survey(const struct series_query *q)
+{
+    return q->need >= NEEDS_SPANS;
+}
 
 /* Returns the milliseconds whose readings the fold takes. */
 static inline struct span
@@ -131,6 +154,10 @@ struct series_fold {
     struct span (*find_needed_ns)(void *ctx, struct str topic);
     /* Learns that a field has had words, also outside the range.  May be NULL. */
     void (*on_words)(void *ctx, struct str topic, uint32_t field);
+    /* With NEEDS_NUMBERS, the first returns true while the fold wants to know whether the field has
+     * another number than 0 and 1.  The second learns that it has. */
+    bool (*seeks_other_number)(void *ctx, struct str topic, uint32_t field);
+    void (*on_other_number)(void *ctx, struct str topic, uint32_t field);
 
     struct query_room *room;                /* NULL: the memory is not counted */
     size_t             bytes, source_bytes; /* that the request and its source hold */

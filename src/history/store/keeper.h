@@ -30,6 +30,7 @@
  *     footprint.c      says which rows an import has changed, and checks an undo
  *     repair.c         applies deletions and new rules
  *     kinds.c          notes which fields have texts or other types
+ *     other_numbers.c  finds out whether a series has other numbers than 0 and 1
  *     field_types.c    finds the points whose types conflict with earlier ones
  *     holes.c          knows which ids the blocks lack
  *     exchange.c       fetches their readings from the peers
@@ -77,6 +78,12 @@ struct cached_row {
     struct summary values; /* count 0: there is none */
 };
 
+/* The progress of other_numbers.h in one series. */
+struct number_search {
+    enum number_search_state { SEARCH_NEW, SEARCH_RUNNING, SEARCH_FOUND, SEARCH_EXHAUSTED } state;
+    int32_t day; /* the next one to search, or the one that had such a number */
+};
+
 struct kept_series {
     int64_t             id, first_day, last_day;
     struct kept_topic  *topic;
@@ -89,6 +96,8 @@ struct kept_series {
     bool                may_have_ends;  /* if false, deletions skip statistics_ends */
     uint32_t            fold_index;     /* while its rows are derived */
     uint64_t page_serial, page_number;  /* the last page that has named it, and its number there */
+
+    struct number_search other_numbers;
 };
 
 /* The samples of a topic that are in the buffer. */

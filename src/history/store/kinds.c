@@ -4,6 +4,7 @@
 #include "base/trace.h"
 #include "history/decode/influx_topic.h"
 #include "history/store/field_types.h"
+#include "history/store/other_numbers.h"
 
 static uint64_t
 hash_note(const struct kept_topic *t, struct str field)
@@ -102,6 +103,10 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
     bool has_types = influx_topic_has_prefix(t->name);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct reading *r = &s->reading[i];
+        if (series[i] && other_numbers_are_awaited(series[i]) && reading_is_number(r)) {
+            const struct summary one = summary_of(reading_number(r), s->ms);
+            other_numbers_note(series[i], &one);
+        }
         if (!has_types && reading_is_number(r))
             continue;
         struct field_kinds *k = series[i] ? series[i]->kinds : NULL;

@@ -5,6 +5,7 @@
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "history/decode/influx_topic.h"
+#include "history/store/other_numbers.h"
 #include "history/store/query_figures.h"
 
 #include <stdlib.h>
@@ -37,6 +38,7 @@ struct statistics_query {
     struct span period, rest; /* the latter has the times after it, in the query's order */
     struct span held;         /* the times of the held samples of all feeds */
     uint64_t    idle_work;
+    int64_t     searched_id; /* with NEEDS_NUMBERS: of the topic that was chosen last, or 0 */
 };
 
 /* Returns NULL if the topic has been removed.  Its rows have all readings of its blocks. */
@@ -210,7 +212,12 @@ choose_feed(struct statistics_query *q, struct kept_topic *t, struct chosen_feed
         newest_load(q->part.st, t);
         q->part.work += WINDOW_WORK + STATEMENT_WORK * (uint64_t)t->field_count;
     }
-    chosen.days.from    = time_max(chosen.days.from, chosen.claim->kept_from_ms);
+    chosen.days.from = time_max(chosen.days.from, chosen.claim->kept_from_ms);
+    if (need == NEEDS_SPANS) {
+        if (!span_is_empty(chosen.days))
+            f->fold->on_sum(f->fold->ctx, f, &(struct series_sum){.times = chosen.days});
+        return;
+    }
     chosen.newest_ns    = t->newest_ns;
     chosen.claim->times = span_hull(chosen.claim->times, chosen.days);
     buf_append(&q->feeds, (struct str){(const uint8_t *)&chosen, sizeof chosen});
@@ -243,6 +250,10 @@ choose_topic(struct statistics_query *q, int64_t id)
     claim->kept_from_ms            = trim_kept_from(q->part.st, t, t->name);
     leave_to_log(&s->planner, &q->part.st->state, claim->kept_from_ms, t->rule.keep_ms);
     s->planner.has_all_topics |= !s->renames && str_eq(s->query.filter, t->name);
+    if (s->query.need == NEEDS_NUMBERS) {
+        q->searched_id = id;
+        return;
+    }
     const struct span times = held ? held->times : SPAN_NONE;
     q->held                 = span_hull(q->held, times);
     for (struct feed f = source_feeds(s, claim->topic);
@@ -250,6 +261,30 @@ choose_topic(struct statistics_query *q, int64_t id)
         choose_feed(
             q, t,
             (struct chosen_feed){f, claim, span_common(times, f.leg.times), .is_idle = !held});
+}
+
+/* Searches one day of a field, or ends the search of the topic.  Only numbers have a factor. */
+static void
+search_other_numbers(struct statistics_query *q)
+{
+    const struct series_fold *fold = q->source->fold;
+    struct kept_topic        *t    = find_topic(q->part.st, q->searched_id);
+    for (struct kept_series *s = t ? t->messages.next : NULL; s; s = s->next, q->part.work++)
+        for (struct feed f = source_feeds(q->source, t->name); feed_next(&f, SPAN_ALL);) {
+            const uint32_t field = feed_find_field(&f, s->field);
+            if (field == SERIES_NO_FIELD || !span_meets(series_days(s), f.leg.times) ||
+                !fold->seeks_other_number(fold->ctx, f.leg.to, field))
+                continue;
+            const enum number_search_state state =
+                feed_find_effect(&f, s->field).factor != 1
+                    ? SEARCH_FOUND
+                    : other_numbers_search(q->part.st, s, &q->part.work);
+            if (state == SEARCH_FOUND)
+                fold->on_other_number(fold->ctx, f.leg.to, field);
+            else if (state != SEARCH_EXHAUSTED)
+                return;
+        }
+    q->searched_id = 0;
 }
 
 static int
@@ -438,7 +473,9 @@ statistics_query_continue(struct statistics_query *q, struct statistics *st)
     for (uint64_t end = q->part.work + SLICE_WORK;
          q->part.work < end && !statistics_query_is_done(q) && st->error == ERR_OK;
          q->part.work++) {
-        if (q->next == q->count && q->source->joined.unfed)
+        if (q->searched_id != 0)
+            search_other_numbers(q);
+        else if (q->next == q->count && q->source->joined.unfed)
             q->part.work += ROW_WORK * source_feed_joined(q->source);
         else if (q->next == q->count)
             begin_period(q);

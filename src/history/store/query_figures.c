@@ -39,10 +39,12 @@ hour_times(const struct query_part *p, int64_t index)
 
 /* Returns the last day with a row that ends before the time, or else the series' first day. */
 static int64_t
-find_day_before(struct query_part *p, const struct kept_series *s, int64_t ms)
+find_day_before(struct query_part *p, const struct feed *f, const struct kept_series *s, int64_t ms)
 {
     int64_t day = time_min(time_index(ms, DAY_MS), s->last_day);
     for (; day > s->first_day && p->st->error == ERR_OK; day--) {
+        if (feed_leaves_out(f, day * DAY_MS))
+            continue;
         int64_t           first = keeper_number(p->st, BIND(p->st, HOURS_GET, day, s->id), -1);
         const struct span hour  = row_span(HOURS, day * HOURS_A_DAY + first % HOURS_A_DAY);
         p->work += STATEMENT_WORK;
@@ -55,10 +57,13 @@ find_day_before(struct query_part *p, const struct kept_series *s, int64_t ms)
 /* Returns the last whole day before the time with a reading above 0, or else the first day.  For a
  * net meter, a reading below 0 is as good. */
 static int64_t
-find_positive_day(struct query_part *p, const struct kept_series *s, bool is_net, int64_t ms)
+find_positive_day(struct query_part *p, const struct feed *f, const struct kept_series *s,
+                  bool is_net, int64_t ms)
 {
     int64_t day = time_min(time_index(ms, DAY_MS) - 1, s->last_day);
     for (; day > s->first_day && p->st->error == ERR_OK; day--) {
+        if (feed_leaves_out(f, day * DAY_MS))
+            continue;
         p->work += STATEMENT_WORK;
         if (keeper_number(p->st, BIND(p->st, DAY_IS_POSITIVE, day, s->id, is_net), 0) > 0 &&
             query_part_has_valid_rows(s, span_around(day * DAY_MS, DAY_MS)))
@@ -81,11 +86,11 @@ query_figures_find_days(struct query_part *p, const struct feed *f, struct kept_
         if (f->fold->courses->wants_increase) {
             bool    is_net = courses_find_counter(f->fold->courses, f->leg.to,
                                                   feed_find_field(f, s->field)) == COUNTER_NET;
-            int64_t day =
-                find_positive_day(p, s, is_net, time_min(f->fold->courses->range.from, days.until));
-            start_ms = time_min(start_ms, (day + 1) * DAY_MS - METER_MARGIN_MS);
+            int64_t day    = find_positive_day(p, f, s, is_net,
+                                               time_min(f->fold->courses->range.from, days.until));
+            start_ms       = time_min(start_ms, (day + 1) * DAY_MS - METER_MARGIN_MS);
         }
-        days.from = time_min(days.from, find_day_before(p, s, start_ms) * DAY_MS);
+        days.from = time_min(days.from, find_day_before(p, f, s, start_ms) * DAY_MS);
     }
     days.from = time_max(days.from, p->st->state.kept_from_ms);
     return span_common(days, f->leg.times);

@@ -500,6 +500,31 @@ find_active_twin(const struct query_part *p)
     return is_active ? twin : NULL;
 }
 
+/* Returns true if the row of an hour has proved that the feed has readings in the period. */
+static bool
+feed_any_row(struct query_part *p, const struct feed *f, struct kept_topic *t, struct span period)
+{
+    const int64_t  day = time_index(period.from, DAY_MS);
+    struct summary values[HOURS_A_DAY];
+    for (struct kept_series *s = t->messages.next; s; s = s->next) {
+        const uint32_t field = query_part_find_field(f, s, period);
+        if (field == SERIES_NO_FIELD)
+            continue;
+        p->work += STATEMENT_WORK;
+        rows_flush_series(p->st, s);
+        rows_get_day(p->st, s, day, values);
+        for (int i = 0; i < HOURS_A_DAY; i++) {
+            const struct span hour = row_span(HOURS, day * HOURS_A_DAY + i);
+            if (values[i].count > 0 && span_includes(feed_times(f), hour) &&
+                query_part_has_valid_rows(s, hour)) {
+                feed_sum(f, s->field, &(struct series_sum){SUM_EXACT, field, hour, values[i], {0}});
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void
 query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim,
                  struct kept_topic *t, struct span period)
@@ -522,6 +547,9 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
         if (span_is_empty(period) || (t->has_newest && t->newest_ns < ns.from && !p->scan.held))
             return;
     }
+    if (feed_leaves_out(f, period.from) ||
+        (f->query->need == NEEDS_DAYS && feed_any_row(p, f, t, period)))
+        return;
     p->feed   = f;
     p->claim  = claim;
     p->period = period;

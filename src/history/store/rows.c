@@ -5,6 +5,8 @@
  * pages best. */
 #include "history/store/keeper.h"
 
+#include "history/store/other_numbers.h"
+
 #include <stdlib.h>
 
 #define VALUE_MAX 1e200 /* above any sum of readings, and far from an overflow */
@@ -162,6 +164,7 @@ put_row(struct statistics *st, enum statement name, struct kept_series *s, int64
     charge_owner(st, table, key_of(table, index), s,
                  rows_weigh(table, values->max, values->sum, 0));
     catalog_extend(st, s, row.from);
+    other_numbers_note(s, values);
     st->is_newest_step_empty &= table != STEPS || index != st->newest_step;
 }
 

@@ -68,32 +68,38 @@ source_restart(struct source *s)
 
 /* ---- twins ---- */
 
-struct str
-source_find_twin(const struct source *s, struct str topic, uint8_t *room)
-{
-    return s->query.find_twin
-               ? s->query.find_twin(s->query.twin_ctx, topic, s->renames ? room : NULL)
-               : STR("");
-}
-
-struct str
-source_series_name(const struct source *s, struct str topic)
-{
-    const struct str twin = source_find_twin(s, topic, NULL);
-    return twin.n > 0 && str_compare(twin, topic) < 0 ? twin : topic;
-}
-
 static bool
 are_held_apart(const struct source *s, struct str topic, struct str twin)
 {
     return twin.n > 0 && (source_feeds(s, topic).renames || source_feeds(s, twin).renames);
 }
 
+struct str
+source_find_twin(const struct source *s, struct str topic, uint8_t *room)
+{
+    const struct series_query *q = &s->query;
+    if (!q->find_twin)
+        return STR("");
+    const struct str twin         = q->find_twin(q->twin_ctx, topic, s->renames ? room : NULL);
+    const bool       share_no_day = twin.n > 0 && q->prefers_a_twin &&
+                              q->prefers_a_twin(q->twin_ctx, topic) &&
+                              !are_held_apart(s, topic, twin);
+    return share_no_day ? STR("") : twin;
+}
+
+struct str
+source_series_name(const struct source *s, struct str topic)
+{
+    const struct series_query *q = &s->query;
+    const struct str twin        = q->find_twin ? q->find_twin(q->twin_ctx, topic, NULL) : STR("");
+    return twin.n > 0 && str_compare(twin, topic) < 0 ? twin : topic;
+}
+
 static struct str
 find_held_name(const struct source *s, struct str topic)
 {
-    const struct str name = source_series_name(s, topic);
-    return are_held_apart(s, topic, name) ? topic : name;
+    const struct str twin = source_find_twin(s, topic, NULL);
+    return twin.n > 0 && !are_held_apart(s, topic, twin) ? source_series_name(s, topic) : topic;
 }
 
 const struct held_topic *
@@ -106,7 +112,7 @@ bool
 source_shows_field(const struct source *s, struct str topic, struct str path, int64_t ms)
 {
     for (struct feed f = source_feeds(s, topic); feed_next(&f, span_around(ms, 1));)
-        if (feed_find_field(&f, path) != SERIES_NO_FIELD)
+        if (feed_find_field(&f, path) != SERIES_NO_FIELD && !feed_leaves_out(&f, ms))
             return true;
     return false;
 }
@@ -223,9 +229,16 @@ hold_sample(struct source *s, struct str topic, const struct sample *sample,
     source_take_room(s, 0);
 }
 
+static void
+feed_at_once(struct feed f, const struct sample *sample)
+{
+    while (feed_next(&f, (struct span){sample->ms, sample->ms + 1}))
+        feed_samples(&f, sample, 1);
+}
+
 /* Returns false for a point that has come too late for the second round. */
 static bool
-route_sample(struct source *s, struct feed *f, const struct entry *e, struct sample *sample)
+route_sample(struct source *s, const struct feed *f, const struct entry *e, struct sample *sample)
 {
     const struct str    topic      = f->leg.from;
     const struct claim *claim      = planner_find_claim(&s->planner, topic);
@@ -236,6 +249,10 @@ route_sample(struct source *s, struct feed *f, const struct entry *e, struct sam
         return true;
     if (s->deletions)
         sample_drop_removed(sample, topic, s->deletions);
+    if (series_query_is_survey(&s->query)) {
+        feed_at_once(*f, sample);
+        return true;
+    }
     const struct span claimed = find_claimed_times(s, topic, claim);
     if (verdict == SAMPLE_UNKEPT && sample->ms >= claimed.from) /* by the twin */
         verdict = SAMPLE_UNCOUNTED;
@@ -248,8 +265,7 @@ route_sample(struct source *s, struct feed *f, const struct entry *e, struct sam
     } else if (is_written || span_has(s->planner.dropped, sample->ms)) {
         hold_sample(s, topic, sample, verdict, e->lsn);
     } else if (!sample->is_point) {
-        while (feed_next(f, (struct span){sample->ms, sample->ms + 1}))
-            feed_samples(f, sample, 1);
+        feed_at_once(*f, sample);
     }
     return true;
 }

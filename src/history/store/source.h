@@ -17,7 +17,8 @@
  * samples of both instead of using rows, and the fold gets them at the end of that day.
  * If either twin is renamed, their readings may appear under different names, or with different
  * factors.  Their samples are then held *apart*, and the replaced readings are hidden while
- * feeding.
+ * feeding.  If the query prefers one twin, no day has readings of both, so only renamed twins still
+ * have to be joined.
  *
  * history/server/series_source.h runs these steps on the broker's threads. */
 #ifndef HISTORY_STORE_SOURCE_H
@@ -62,7 +63,8 @@ void source_restart(struct source *s);
 /* Counts the memory of the source, with this much more. */
 void source_take_room(struct source *s, size_t bytes);
 
-/* Returns an empty text if the topic has no twin.  `room` is as for the query's find_twin(). */
+/* Returns an empty text if the topic has no twin whose points could replace its own.  `room` is as
+ * for the query's find_twin(). */
 struct str source_find_twin(const struct source *s, struct str topic, uint8_t *room);
 /* Returns the held samples of the topic, which may include those of its twin, or NULL. */
 const struct held_topic *source_find_held(const struct source *s, struct str topic);

@@ -1,8 +1,6 @@
 """Broken if a program that writes to InfluxDB cannot start, or if its policies, types or deletions work differently."""
 
-import contextlib
 import random
-import sqlite3
 import subprocess
 import sys
 import time
@@ -12,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support import charts, rights
+from support.charts import drop_single_readings
 from support.cluster import ROOT, Http, wait_for
 from support.endpoint import Endpoint
 from support.hooks import hook, reports
@@ -29,13 +28,6 @@ RECENT = int(time.time()) // 3600 * 3600 - 7200
 def messages(request, tmp_path):
     (tmp_path / "points.conf").write_text(f'[topic "$influx/#"]\nmessages = {request.param}\n')
     return ["--config", str(tmp_path / "points.conf")]
-
-
-def drop_single_readings(broker, which="true"):
-    broker.stop()
-    with contextlib.closing(sqlite3.connect(f"{broker.data}/statistics.db")) as db, db:
-        db.execute(f"DELETE FROM statistics_blocks WHERE {which}")
-    broker.start()
 
 
 def query(text, method="GET", **more):
@@ -94,7 +86,7 @@ def openhab():
     yield query("CREATE DATABASE oh WITH DURATION 52w NAME year", "POST")
     yield "GET", "/ping", None
     yield points(f"air,item=Hall value=20.5 {RECENT}000000000", db="oh", rp="year", precision="n", consistency="one")
-    yield points(f"air,item=Hall value=21 {RECENT + 1}\nair,item=Attic value=30 {RECENT + 2}", db="oh")
+    yield points(f"air,item=Hall value=21 {RECENT + 86400}\nair,item=Attic value=30 {RECENT + 2}", db="oh")
     for source in '"year"."air"', "air":
         text = f'SELECT "value"::field,"item"::tag FROM {source} WHERE item = \'Hall\' AND time >= {at(0)}'
         yield query(text + " ORDER BY time DESC LIMIT 10;", db="oh", epoch="ms")
@@ -108,7 +100,7 @@ def varken():
     policy = '"varken 30d-1h" ON "varken" DURATION 30d REPLICATION 1 SHARD DURATION 1h DEFAULT'
     yield query(f"CREATE RETENTION POLICY {policy}", "POST", db="varken")
     yield points(f"Tautulli,server=1 streams=2i {RECENT}", db="varken", rp="varken 30d-1h")
-    yield points(f"Tautulli,server=1 streams=3i {RECENT + 1}", db="varken")
+    yield points(f"Tautulli,server=1 streams=3i {RECENT - 86400}", db="varken")
     yield query('SELECT * FROM Tautulli; SELECT * FROM "varken 30d-1h".Tautulli', db="varken")
 
 
@@ -141,7 +133,7 @@ def both_names():
         lines = [f"m,k={'ab'[t // 1000 % 2]} {chance.choice(fields).format(chance.randrange(9999))} {t}" for t in times]
         yield points("\n".join(lines), db="two", rp=policy)
         for text in (
-            "SELECT * FROM m; SELECT count(*), sum(v), median(v) FROM year.m GROUP BY k; SELECT max(v) FROM m",
+            "SELECT * FROM m; SELECT count(*), sum(v), median(v) FROM m GROUP BY k; SELECT max(v) FROM m",
             "SELECT v FROM m WHERE w > 3000; SELECT v FROM m WHERE k = 'a' ORDER BY time DESC LIMIT 5",
             f"SELECT last(v) FROM m WHERE time < {OLD + 200000}s; SELECT first(v) FROM m WHERE time > {OLD + 88000}s",
             f"SELECT sum(w) FROM m WHERE time >= {OLD}s AND time < {OLD + WEEK}s GROUP BY time(1h) fill(none)",
@@ -203,7 +195,7 @@ def test_a_default_policy_reaches_each_broker_and_survives_a_restart(cluster):
         assert first.http(*points(f"m v={i} {OLD + i}", "/api/v2/write", bucket=bucket)).status == 204
     for _ in range(2):
         wait_for(lambda: values(second, "other.m") == [2] and values(second, "m") == [0, 1], what="the policy")
-        assert values(second, '"a b".m') == values(second, "autogen.m") == [0, 1]
+        assert (values(second, '"a b".m'), values(second, "autogen.m")) == ([1], [0])
         assert [row[0] for row in select(second, "SHOW RETENTION POLICIES") if row[-1]] == ["a b"]
         assert names(second, "SELECT v FROM m", rp="other", epoch="s") == [OLD + 2]
         second.restart()
