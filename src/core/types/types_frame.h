@@ -78,6 +78,7 @@ enum capability {
     CAN_DEFER    = 1048576, /* knows deferred batches (core/log/commits.h) */
     CAN_ERASE    = 2097152, /* knows why messages were erased, and tombstones (types_erased.h) */
     CAN_DENY     = 4194304, /* enforces deny rules, and lists of more than 32 rules */
+    CAN_0_6_0    = 1 << 24, /* knows all that release 0.6.0 has added (releases.def) */
     CAN_0_5_0    = 1 << 25, /* knows all that release 0.5.0 has added (releases.def) */
     CAN_AGES     = 1 << 26, /* reads and sends AGES (core/anchors.h) */
     CAN_INQUIRY  = 1 << 27, /* answers inquiries about its clients (front/inquiry.h) */
@@ -90,7 +91,8 @@ enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
                    CAN_OWNER | CAN_RELAY | CAN_SHARE | CAN_DEFER | CAN_ERASE | CAN_DENY |
-                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS | CAN_KINDS | CAN_AGES | CAN_0_5_0
+                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS | CAN_KINDS | CAN_AGES | CAN_0_5_0 |
+                   CAN_0_6_0
 };
 
 struct frame_hello {
