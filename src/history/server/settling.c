@@ -88,7 +88,8 @@ settling_find_loss(const struct server *s)
         return NULL;
     return "points may be lost: the statistics have missed messages, and with messages = no each "
            "can be a whole write. If you have replaced " STATISTICS_FILE
-           ", put the newer file back";
+           ", put the newer file back. If release 0.4.0 has run after a crash, write the points of "
+           "the half hour before the crash again";
 }
 
 static bool

@@ -128,7 +128,7 @@ can_answer(const struct statistics *st, const struct ids *ids, const struct vect
                                             head.seq}))
             return false;
     }
-    return st->db && !st->damaged && !st->state.is_rereading;
+    return st->db && !st->damaged && !keeper_is_rereading(st);
 }
 
 static enum answer_type
@@ -306,7 +306,7 @@ close_hole(struct statistics *st)
 static bool
 may_ask(const struct statistics *st)
 {
-    return st->db && !st->damaged && !st->state.is_rereading && st->repair.phase == REPAIR_NONE;
+    return st->db && !st->damaged && !keeper_is_rereading(st) && st->repair.phase == REPAIR_NONE;
 }
 
 static uint64_t

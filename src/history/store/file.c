@@ -193,6 +193,9 @@ save_state(struct statistics *st)
     ids_write(&st->hole, &cursor);
     save_value(st, "ids", 0, &cursor);
     buf_reset(&cursor);
+    review_save(st, &cursor);
+    save_value(st, "vouched", 0, &cursor);
+    buf_reset(&cursor);
     owners_save(st, &cursor);
     save_value(st, "owners", 0, &cursor);
     buf_fini(&cursor);
@@ -233,6 +236,15 @@ load_ids(struct statistics *st)
         st->state.predates_zones |= st->state.readings_ms == 0;
         follow_reread(st, -FAR_MS);
     }
+    sqlite3_reset(q);
+}
+
+static void
+load_review(struct statistics *st)
+{
+    uint64_t      stamp = (uint64_t)keeper_number(st, select_state(st, "stamp"), 0);
+    sqlite3_stmt *q     = select_state(st, "vouched");
+    review_load(st, keeper_next(st, q) ? keeper_text(q, 0) : STR(""), stamp);
     sqlite3_reset(q);
 }
 
@@ -347,6 +359,7 @@ close_file(struct statistics *st)
     ids_clear(&st->lacking);
     ids_clear(&st->hole);
     exchange_free(st);
+    review_clear(&st->review);
     memset(st->noted_ids, 0, sizeof st->noted_ids);
     st->repair       = (struct repair){0};
     st->reread_lsn   = 0;
@@ -391,6 +404,7 @@ open_file(struct statistics *st)
               .place.day = NO_KEY, .noted_day = NO_KEY, .step = NO_KEY, .aged_days = NO_KEY};
     load_state(st);
     load_ids(st);
+    load_review(st);
     catalog_load(st);
     repair_load(st);
     keeper_measure(st);
@@ -522,7 +536,7 @@ note_finished_lsn(struct statistics *st)
 {
     bool     is_behind  = st->state.is_rereading && st->reread_lsn < st->next_lsn;
     uint64_t needed_lsn = is_behind ? st->reread_lsn : st->next_lsn;
-    st->finished_lsn    = needed_lsn > 0 ? needed_lsn - 1 : 0;
+    st->finished_lsn    = needed_lsn > 0 && !review_is_due(st) ? needed_lsn - 1 : 0;
 }
 
 void
@@ -721,7 +735,7 @@ statistics_status(const struct statistics *st)
         .kept_file_count = st->kept_file_count,
         .limits          = keeper_limits(st),
         .wanted          = st->state.wanted,
-        .is_rereading    = st->state.is_rereading != 0,
+        .is_rereading    = keeper_is_rereading(st),
         .is_refilling    = st->state.is_refilling != 0,
         .skipped         = (uint64_t)st->state.skipped,
         .hole_messages   = ids_size(&st->hole),

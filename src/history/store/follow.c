@@ -304,6 +304,8 @@ work_with_room(struct statistics *st, const struct statistics_news *news)
         damage_continue_copy(st);
         return true;
     }
+    if (review_is_due(st))
+        return review_continue(st, news->lsn_last);
     return st->state.is_rereading && continue_rereading(st, news->lsn_last);
 }
 

@@ -5,6 +5,7 @@
  *     families.c       limits the series that a tag can make
  *     admit.c          tells a writer which points cannot be kept
  *     follow.c         follows the log, and orders all work
+ *     review.c         counts the packed writes that release 0.4.0 has passed over
  *     count.c          decides which readings are kept
  *     recall.c         finds the time at which the rows have counted a message before
  *     buffer.c         holds the newest samples, until they become a fragment
@@ -181,6 +182,7 @@ struct stale {
     X(reread_until_ms) /* rereading takes all readings before this time */                         \
     X(predates_zones)  /* 1: version 0.3.0 has made the rows, and knew no `time-zone` */           \
     X(old_ends_ms)     /* version 0.4.0 has counted the messages up to this time, or 0 */          \
+    X(passed_stamp)    /* 0.4.0 may have passed over the writes from this stamp on; or 0 */        \
     X(seeks_topics)    /* 1: it also takes those of unknown topics */
 #define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
 #define STATE_PARTS(X)                                                                             \
@@ -233,6 +235,17 @@ struct repair {
     int64_t           key;   /* the next step or day */
     int64_t           topic; /* the id of the next one, or 0 for the first */
     struct word_check words;
+};
+
+/* The review of the ids that an earlier release has passed.  A zeroed struct has nothing to do. */
+struct review {
+    struct ids ids;      /* all unreviewed ones */
+    struct ids suspects; /* they may be packed writes that were never counted */
+    struct ids removed;  /* by retention */
+    enum review_phase { REVIEW_START, REVIEW_LOG, REVIEW_KEPT } phase;
+    uint64_t lsn, lsn_last; /* of the next read */
+    bool     is_exact; /* the file had vouched ids, so `ids` has none from before the way back */
+    bool     has_kept_write; /* the last write has left the log uncounted */
 };
 
 /* These numbers are in the file.  A block that is more than half full is not merged again. */
@@ -348,6 +361,7 @@ struct statistics {
     struct sources *sources;
     bool            has_stale_sources;
 
+    struct review      review;
     struct repair      repair;
     struct statistics *damaged; /* the file that was put aside, while its rows are copied */
     struct page_place  damaged_place;
@@ -551,6 +565,29 @@ bool rows_are_counted(const struct statistics *st);
  */
 void follow_reread(struct statistics *st, int64_t until_ms);
 void keeper_commit_if_due(struct statistics *st);
+
+/* ---- review.c ---- */
+
+/* Takes what review_save() has written, if anything, and the stamp that the file has.  The state
+ * and `seen` must be loaded. */
+void review_load(struct statistics *st, struct str vouched_bytes, uint64_t saved_stamp);
+void review_save(const struct statistics *st, struct buf *out);
+void review_clear(struct review *r);
+/* Returns false if the log cannot be read at present. */
+bool review_continue(struct statistics *st, uint64_t lsn_last);
+
+static inline bool
+review_is_due(const struct statistics *st)
+{
+    return st->review.ids.count > 0;
+}
+
+/* Returns true while the log may have readings behind the cursor that the blocks lack. */
+static inline bool
+keeper_is_rereading(const struct statistics *st)
+{
+    return st->state.is_rereading || review_is_due(st);
+}
 
 /* ---- count.c ---- */
 

@@ -123,7 +123,7 @@ statistics_write_page(struct statistics *st, struct span times, struct page_plac
                       size_t bytes, struct buf *page)
 {
     struct page_writer w = {.st = st, .page = page};
-    if (!st->db || st->repair.phase != REPAIR_NONE || st->damaged || st->state.is_rereading)
+    if (!st->db || st->repair.phase != REPAIR_NONE || st->damaged || keeper_is_rereading(st))
         return ERR_BUSY;
     if (place->part == PAGES_START)
         buffer_flush(st);
