@@ -155,7 +155,10 @@ export class Chart {
     if (notes.map(note => note.textContent).join("") !== this.doubts.textContent) this.doubts.replaceChildren(...notes); // a link keeps its focus
   }
 
-  #describeDoubt({source, name, unit, whole: {likely_counter: counter, likely_increase: increase, held_ms: heldMs}}) {
+  #describeDoubt({source, name, unit, whole: {likely_counter: counter, likely_increase: increase, held_ms: heldMs, left_out_increase: leftOut}}) {
+    if (leftOut) {
+      return [`The total of ${name} is doubtful: a rename leaves out an advance of ${rounded(leftOut)}${unit}. If both names are the same meter, run “hearsay rename OLD NEW --same-meter”.`];
+    }
     if (!counter) {
       const held = heldMs < 2 * DAY_MS ? many(Math.ceil(heldMs / HOUR_MS), "hour") : many(Math.round(heldMs / DAY_MS), "day");
       return [`The figures of ${name} are doubtful: one value counts for about ${held} without a new reading. If the device was off, set “stale-after” in its [topic] section.`];

@@ -100,7 +100,7 @@ export function convert(figures, {factor, offset}, spanMs) {
   const converted = {...figures}, has = name => typeof figures[name] === "number";
   for (const name of ["min", "mean", "max", "last", "average"].filter(has)) converted[name] = figures[name] * factor + offset;
   if (factor < 0) [converted.min, converted.max] = [converted.max, converted.min];
-  for (const name of ["increase", "likely_increase"].filter(has)) converted[name] *= factor;
+  for (const name of ["increase", "likely_increase", "left_out_increase"].filter(has)) converted[name] *= factor;
   if (has("integral")) converted.integral = figures.integral * factor + offset * (figures.average ? figures.integral / figures.average : spanMs / HOUR_MS);
   return converted;
 }

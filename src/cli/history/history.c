@@ -451,6 +451,17 @@ explain_doubt(const struct options *o, const struct view *series)
                  STR_ARG(buf_str(&name)), STR_ARG(buf_str(&kind)),
                  number_member(series, "likely_increase"), STR_ARG(buf_str(&kind)));
     }
+    if (view_get(series, "left_out_increase")) {
+        struct buf time = {0};
+        view_show(view_get(series, "left_out_time"), &time);
+        cli_sayf(o,
+                 "the increase of %.*s is doubtful: a rename leaves out an advance of %.10g up to "
+                 "%.*s. If both names are the same meter, run 'hearsay rename OLD NEW "
+                 "--same-meter'; 'hearsay rename --list' shows the names\n",
+                 STR_ARG(buf_str(&name)), number_member(series, "left_out_increase"),
+                 STR_ARG(buf_str(&time)));
+        buf_fini(&time);
+    }
     const double hours = number_member(series, "held_ms") / HOUR_MS;
     if (hours > 0)
         cli_sayf(o,

@@ -1,6 +1,7 @@
 /* `hearsay rename`: lets a topic or a field begin with the past of another one. */
 #include "base/check.h"
 #include "cli/correction.h"
+#include "cli/history/advances.h"
 #include "cli/history/uses.h"
 #include "cli/print/view.h"
 #include "codec/http_url.h"
@@ -18,6 +19,8 @@ static const struct option_row rows[] = {
      "use the readings of OLD up to this time [the first reading of NEW, or now]"},
     {"factor", OPTION_PATH, NULL, "NUMBER",
      "multiply the readings of OLD, as by 1000 from kWh to Wh"},
+    {"same-meter", OPTION_FLAG, NULL, "",
+     "count a meter's advance from OLD to NEW, also for an existing rename; =no withdraws that"},
     {"move", OPTION_FLAG, NULL, "", "also move shared alarms, other sections, boards and names"},
     {"list", OPTION_FLAG, NULL, "", "list the renames"},
     {"undo", OPTION_FLAG, NULL, "", "undo the rename of OLD"},
@@ -34,6 +37,7 @@ static const struct command_line usage = {
     .operands_max = 2,
     .examples     = "  hearsay rename zigbee/hall zigbee/hall-2 --move\n"
                     "  hearsay rename 'tele/plug/SENSOR#ENERGY.Power' 'shelly/plug#apower'\n"
+                    "  hearsay rename cellar/meter gas --same-meter\n"
                     "  hearsay rename --list\n"
                     "  hearsay rename --undo zigbee/hall\n",
     CLI_ROWS(rows),
@@ -51,12 +55,34 @@ describe_list(const struct view *answer, struct buf *out)
         view_show_member(out, "  before ", &one, "at");
         if (view_get(&one, "factor"))
             view_show_member(out, ", multiplied by ", &one, "factor");
+        if (view_get(&one, "same_meter"))
+            buf_sayf(out, ", the same meter");
         if (view_get(&one, "problem"))
             view_show_member(out, ": ", &one, "problem");
         buf_sayf(out, "\n");
     }
     if (out->n == 0)
         fprintf(stderr, "there are no renames\n");
+}
+
+/* Returns "1" or "0", or NULL if the command line does not say whether it is the same meter. */
+static const char *
+find_declaration(const struct options *o)
+{
+    if (!options_is_typed(o, "same-meter") || options_text(o, "same-meter")[0] == '\0')
+        return NULL;
+    return options_flag(o, "same-meter") ? "1" : "0";
+}
+
+static void
+describe_declaration(const struct view *answer, struct buf *out)
+{
+    view_show_member(out, "", answer, "from");
+    view_show_member(out, " and ", answer, "to");
+    buf_sayf(out, " now count as %s",
+             view_get(answer, "same_meter") ? "the same meter" : "two meters");
+    view_show_member(out, "; the boundary stays at ", answer, "at");
+    buf_sayf(out, "\n");
 }
 
 static void
@@ -72,6 +98,8 @@ describe_change(const struct view *answer, struct buf *out)
     view_show_member(out, " before ", answer, "at");
     if (view_get(answer, "factor"))
         view_show_member(out, ", multiplied by ", answer, "factor");
+    if (view_get(answer, "same_meter"))
+        buf_sayf(out, ", as the same meter");
     view_show_member(out, " (readings: ", answer, "readings");
     buf_sayf(out, ")\n");
     const struct json_value *from = view_get(answer, "from"), *to = view_get(answer, "to");
@@ -93,7 +121,8 @@ send_rename(struct hearsay *h, const struct options *o, const char *at, const ch
     const char *const param[][2] = {{"from", o->operand[0]},
                                     {"to", o->operand[1]},
                                     {"at", at},
-                                    {"factor", options_text(o, "factor")}};
+                                    {"factor", options_text(o, "factor")},
+                                    {"same-meter", find_declaration(o)}};
     struct buf        form       = {0};
     for (size_t i = 0; i < sizeof param / sizeof *param; i++) {
         if (!param[i][1])
@@ -134,7 +163,8 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
     size_t      bytes;
     /* Without statistics, the broker reads its whole log. */
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
-    const struct str made = options_flag(o, "move") ? find_rename(h, o) : STR("");
+    const struct str made =
+        options_flag(o, "move") && !find_declaration(o) ? find_rename(h, o) : STR("");
     if (view_open(&answer, made)) {
         if (options_flag(o, "json"))
             printf("%.*s\n", STR_ARG(made));
@@ -156,13 +186,24 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
     }
     if (options_flag(o, "json"))
         buf_sayf(&out, "%s", body);
+    else if (o->operand_count == 2 && !view_get(&answer, "readings"))
+        describe_declaration(&answer, &out);
     else
         (o->operand_count == 0 ? describe_list : describe_change)(&answer, &out);
     bool is_written = cli_write(NAME, buf_str(&out));
     buf_fini(&out);
     if (!is_written)
         return EXIT_ERROR;
-    return o->operand_count == 2 ? uses_report(h, o, &answer) : EXIT_OK;
+    if (o->operand_count < 2)
+        return EXIT_OK;
+    struct buf rename = {0}; /* the next request overwrites the answer */
+    buf_sayf(&rename, "%s", body);
+    CHECK(view_open(&answer, buf_str(&rename)));
+    if (!find_declaration(o))
+        advances_report(h, o, &answer);
+    int code = uses_report(h, o, &answer);
+    buf_fini(&rename);
+    return code;
 }
 
 int
@@ -179,11 +220,13 @@ cli_rename(int argc, char **argv)
         cli_sayf(&o, "give OLD NEW, or --undo OLD, or --list\n");
         return EXIT_USAGE;
     }
-    if ((given || factor || options_flag(&o, "move")) && o.operand_count < 2) {
+    if ((given || factor || find_declaration(&o) || options_flag(&o, "move")) &&
+        o.operand_count < 2) {
         cli_sayf(&o, "--%s works only with OLD NEW: leave it out\n",
-                 given    ? "at"
-                 : factor ? "factor"
-                          : "move");
+                 given                  ? "at"
+                 : factor               ? "factor"
+                 : find_declaration(&o) ? "same-meter"
+                                        : "move");
         return EXIT_USAGE;
     }
     if (given && !correction_read_time(given, at)) {

@@ -3,7 +3,10 @@
  * An old and a new sensor often run side by side for a while, and two meters must never be mixed.
  * So unless the request names a time, the old name counts until the new one's first reading.  A
  * last read counts the old readings on both sides of the time, so that the answer reveals a
- * misspelt name. */
+ * misspelt name.
+ *
+ * With `same-meter`, a second record follows that of the rename (history/server/renaming.h).  For
+ * an existing rename, the request writes only that record. */
 #include "history/http/http_correction.h"
 
 #include "base/mem.h"
@@ -25,7 +28,7 @@ struct rename_request {
     enum rename_phase      phase;
     struct rename          rename;
     struct spelling        from, to;
-    bool                   has_time;
+    bool                   has_time, has_declaration;
     uint8_t names[2][2 * NAME_BYTES_MAX], fields[SERIES_NAMED_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
 };
 
@@ -57,6 +60,8 @@ render_rename(struct buf *out, const struct rename *r)
         render(out, STR(",\"factor\":"));
         decimal_write_exact(out, r->factor);
     }
+    if (r->is_same_meter)
+        render(out, STR(",\"same_meter\":true"));
     if (r->state > RENAME_IN_PLACE)
         buf_sayf(out,
                  ",\"problem\":\"it has no effect, because it %s with renames that another broker "
@@ -73,27 +78,71 @@ send_answer(struct conn *c, struct http_conn *h, enum err err)
         http_reply_json(c, h, buf_str(&h->text));
     } else if (err == ERR_BUSY) {
         http_reply_problem(c, h, 503, "too_many",
-                           "the log is busy, so nothing was changed: try again");
+                           "the log is busy, so the change is not complete: try again");
     } else {
         const struct http_problem p = http_publish_problem(c, err);
         http_reply_problem_with(c, h, &p, NULL);
     }
 }
 
+/* The records of a request that are on their way to the log. */
+struct pending_records {
+    unsigned count;
+    enum err err; /* of the first that has failed */
+};
+
+static void
+note_outcome(struct conn *c, struct http_conn *h, enum err err)
+{
+    struct pending_records *pending = h->call_state;
+    if (pending->err == ERR_OK)
+        pending->err = err;
+    if (--pending->count == 0)
+        send_answer(c, h, pending->err);
+}
+
 static void
 on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
-    send_answer(c, h, o->err);
+    note_outcome(c, h, o->err);
 }
 
-static const struct solo_call rename_call = {.answer = on_stored};
+static void
+free_pending_records(struct http_conn *h)
+{
+    mem_free(h->call_state);
+}
 
+static const struct solo_call rename_call = {.answer = on_stored, .close = free_pending_records};
+
+static struct http_conn *
+await_records(struct conn *c, unsigned count)
+{
+    struct http_conn       *h       = conn_state(c);
+    struct pending_records *pending = mem_new(sizeof *pending);
+    pending->count                  = count;
+    h->call                         = &rename_call;
+    h->call_state                   = pending;
+    return h;
+}
+
+/* If only the declaration fails, the rename stays, and the same request can be repeated. */
 static void
 publish_rename(struct conn *c, const struct rename *r)
 {
-    struct http_conn *h = conn_state(c);
-    h->call             = &rename_call;
-    enum err e          = server_rename(c, r, HTTP_REF_CALL);
+    struct http_conn *h = await_records(c, 1 + r->is_same_meter);
+    enum err          e = server_rename(c, r, HTTP_REF_CALL);
+    if (e != ERR_OK)
+        send_answer(c, h, e);
+    else if (r->is_same_meter && (e = server_declare_meter(c, r, HTTP_REF_CALL)) != ERR_OK)
+        note_outcome(c, h, e);
+}
+
+static void
+publish_declaration(struct conn *c, const struct rename *r)
+{
+    struct http_conn *h = await_records(c, 1);
+    enum err          e = server_declare_meter(c, r, HTTP_REF_CALL);
     if (e != ERR_OK)
         send_answer(c, h, e);
 }
@@ -116,19 +165,60 @@ http_renames(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 
 /* ---- renaming ---- */
 
+/* Answers the request, and returns false, if something is `wrong` or a member is too old. */
 static bool
-check_rename(struct conn *c, const struct rename *r)
+admit_change(struct conn *c, const char *wrong, enum release_number needed)
 {
-    const char *wrong = server_check_rename(conn_server(c), r);
     if (wrong)
         http_reply_problem(c, conn_state(c), 409, "bad_rename", wrong);
     if (wrong || !http_correction_admit(c))
         return false;
-    const char *older =
-        r->factor > 0 ? server_find_older_member(conn_server(c), RELEASE_0_5_0) : NULL;
+    const char *older = server_find_older_member(conn_server(c), needed);
     if (older)
         http_reply_problem(c, conn_state(c), 409, "older_broker", older);
     return !older;
+}
+
+static bool
+check_rename(struct conn *c, const struct rename *r)
+{
+    return admit_change(c, server_check_rename(conn_server(c), r),
+                        r->is_same_meter ? RELEASE_0_6_0
+                        : r->factor > 0  ? RELEASE_0_5_0
+                                         : RELEASE_0_4_0);
+}
+
+/* Returns false if no rename has the two names.  Otherwise the request gets its answer. */
+static bool
+declare_for_existing(struct conn *c, const struct rename_request *r)
+{
+    const struct rename *asked = &r->rename;
+    const struct rename *old   = renames_find(server_renames(conn_server(c)), asked->from);
+    struct http_conn    *h     = conn_state(c);
+    if (!old || !series_names_are_equal(old->to, asked->to))
+        return false;
+    bool differs = (r->has_time && asked->until_ms != old->until_ms) ||
+                   (asked->factor > 0 && asked->factor != old->factor);
+    if (!admit_change(c,
+                      differs ? "this rename exists with another time or factor, which same-meter "
+                                "does not change: leave out at and factor, or undo it first"
+                              : NULL,
+                      asked->is_same_meter ? RELEASE_0_6_0 : RELEASE_0_4_0))
+        return true;
+    struct rename changed = *old;
+    changed.is_same_meter = asked->is_same_meter;
+    buf_reset(&h->text);
+    render_rename(&h->text, &changed);
+    publish_declaration(c, &changed);
+    return true;
+}
+
+static bool
+check_time(struct conn *c, const struct rename_request *r)
+{
+    return r->has_time || !rename_is_in_place(&r->rename) ||
+           http_refuse_parameter(
+               c, "a series that keeps its name needs the time of the change: give it with at");
 }
 
 static bool
@@ -196,7 +286,9 @@ continue_rename(struct conn *c, struct rename_request *r)
             e = http_correction_spell(c, &r->read, r->rename.to.topic, &r->rename.to.field, &r->to);
         if (e != ERR_OK)
             return e == ERR_MORE;
-        return check_rename(c, &r->rename) &&
+        if (r->has_declaration && declare_for_existing(c, r))
+            return false;
+        return check_time(c, r) && check_rename(c, &r->rename) &&
                (r->has_time ? read_old_name(c, r) : search_new_name(c, r));
     case SEARCHING_NEW:
         r->rename.until_ms = time_min(r->rename.until_ms, r->read.tally.first_ms);
@@ -226,7 +318,7 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
         free_request(r);
 }
 
-enum { FROM, TO, AT, FACTOR };
+enum { FROM, TO, AT, FACTOR, SAME_METER };
 static const struct http_param rows[] = {
     [FROM]   = HTTP_PARAM("from", NAME, "the old name: TOPIC or TOPIC#FIELD", .is_required = true),
     [TO]     = HTTP_PARAM("to", NAME, "the new name", .is_required = true),
@@ -234,9 +326,12 @@ static const struct http_param rows[] = {
                           "the old name counts until this time; by "
                               "default, the new one's first reading"),
     [FACTOR] = HTTP_PARAM("factor", TEXT, "multiplies the old readings, as 1000 from kWh to Wh"),
+    [SAME_METER] = HTTP_PARAM("same-meter", SWITCH,
+                              "both names are the same meter, so its advance across the boundary "
+                              "counts; for an existing rename, this sets or withdraws only that"),
 };
-const struct http_params http_rename_params      = {HTTP_ROWS(rows), .form = FORM_ALWAYS,
-                                                    CORRECTION_STRICT("from, to, at, factor")};
+const struct http_params http_rename_params = {
+    HTTP_ROWS(rows), .form = FORM_ALWAYS, CORRECTION_STRICT("from, to, at, factor, same-meter")};
 const struct http_params http_rename_undo_params = {rows, .count = TO, CORRECTION_STRICT("from")};
 
 /* Copies the name into `room`, which has 2 * NAME_BYTES_MAX, and sets *spaced if its field has a
@@ -284,11 +379,10 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
                                         "'TOPIC#' means a body that is a plain value");
     if (a.value[FACTOR].text.p && !rename_parse_factor(a.value[FACTOR].text, &r->rename.factor))
         return http_refuse_parameter(c, "factor must be " RENAME_FACTORS);
-    if (rename_is_in_place(&r->rename) && !a.value[AT].text.p)
-        return http_refuse_parameter(
-            c, "a series that keeps its name needs the time of the change: give it with at");
-    r->rename.until_ms = at.ms;
-    r->has_time        = a.value[AT].text.p;
+    r->rename.until_ms      = at.ms;
+    r->has_time             = a.value[AT].text.p;
+    r->has_declaration      = a.value[SAME_METER].text.p;
+    r->rename.is_same_meter = a.value[SAME_METER].number;
     return continue_rename(c, r);
 }
 

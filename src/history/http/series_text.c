@@ -2,6 +2,7 @@
 
 #include "front/decimal.h"
 #include "front/render.h"
+#include "core/types/types_text.h"
 #include "history/series/doubts.h"
 
 #include <math.h>
@@ -112,9 +113,10 @@ find_doubtful_hold_ms(const struct series_writer *w, const struct course *c)
 static void
 write_doubts(const struct series_writer *w, const struct course *c, struct buf *out)
 {
-    const char *kind    = counter_kind_names[doubts_find_counter(c)];
-    int64_t     held_ms = find_doubtful_hold_ms(w, c);
-    if (!*kind && held_ms == 0)
+    const char *kind         = counter_kind_names[doubts_find_counter(c)];
+    int64_t     held_ms      = find_doubtful_hold_ms(w, c);
+    bool        has_left_out = c->left_out_increase != 0;
+    if (!*kind && held_ms == 0 && !has_left_out)
         return;
     render(out, STR(",\"doubtful\":true"));
     if (*kind) {
@@ -123,7 +125,16 @@ write_doubts(const struct series_writer *w, const struct course *c, struct buf *
     }
     if (held_ms > 0)
         buf_sayf(out, ",\"held_ms\":%lld", (long long)held_ms);
+    if (has_left_out) {
+        char time[WALL_TEXT_BYTES];
+        wall_text((struct wall){c->left_out_ms}, time);
+        buf_sayf(out, ",\"left_out_time\":\"%s\",\"left_out_increase\":", time);
+        decimal_write_rounded(out, course_round_figure(c->left_out_increase));
+    }
     render(out, STR(",\"remedy\":\""));
+    if (has_left_out)
+        buf_sayf(out, "a rename leaves out an advance of the counter: " DOUBTS_SAME_METER "%s",
+                 *kind || held_ms > 0 ? "; " : "");
     if (*kind)
         buf_sayf(out,
                  "the readings look like a %s counter, which has another increase: if it is one, "
@@ -138,10 +149,11 @@ write_doubts(const struct series_writer *w, const struct course *c, struct buf *
 void
 series_write_remedies(const struct series_writer *w, struct buf *out)
 {
-    bool   is_likely[COUNTER_KIND_COUNT] = {0}, is_held = false;
+    bool   is_likely[COUNTER_KIND_COUNT] = {0}, is_held = false, has_left_out = false;
     size_t at = 0;
     for (const struct course *c; w->courses && (c = map_next(&w->courses->all, &at));) {
         is_likely[doubts_find_counter(c)] = true;
+        has_left_out |= c->left_out_increase != 0;
         is_held = is_held || (c->step_count > 0 && find_doubtful_hold_ms(w, c) > 0);
     }
     for (enum counter_kind kind = COUNTER_LIFETIME; kind < COUNTER_KIND_COUNT; kind++)
@@ -149,6 +161,8 @@ series_write_remedies(const struct series_writer *w, struct buf *out)
             buf_sayf(out, "%scounter=%s", out->n > 0 ? ", " : "", counter_kind_names[kind]);
     if (is_held)
         buf_sayf(out, "%sstale-after", out->n > 0 ? ", " : "");
+    if (has_left_out)
+        buf_sayf(out, "%ssame-meter", out->n > 0 ? ", " : "");
 }
 
 /* ---- a row or an object for each point ---- */

@@ -38,6 +38,11 @@ warn_of_doubts(struct influx_run *r, const struct course *c)
                     "increase(\"%.*s\", '%s')",
                     STR_ARG(influx_shorten(c->topic)), kind, STR_ARG(influx_shorten(*set->field)),
                     kind);
+    if (c->left_out_increase != 0)
+        influx_warn(r, WARNING_BOUNDARY,
+                    "the increase of %.*s is doubtful, because a rename leaves out an advance of "
+                    "%.10g: " DOUBTS_SAME_METER,
+                    STR_ARG(influx_shorten(c->topic)), c->left_out_increase);
     if (!set->wants_increase && doubts_find_held_ms(set, c) > 0)
         influx_warn(r, WARNING_HELD,
                     "the average of %.*s is doubtful, because a value counts for unusually long "

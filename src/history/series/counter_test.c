@@ -192,6 +192,46 @@ nothing_counts_between_two_devices(void **state)
     }
 }
 
+static double
+find_left_out(enum counter_kind kind, const char *old, const char *fresh, struct span range,
+              bool uses_rows)
+{
+    struct meter_fixture m;
+    open_meter(&m, counter_kind_names[kind], range, uses_rows);
+    m.set.device = 1;
+    add_text(&m, old, 0, 60);
+    m.set.device = 0;
+    add_text(&m, fresh, 24 * 60, 60);
+    assert_true(course_fold(&m.set, m.course, 100));
+    double left_out = m.course->left_out_increase;
+    mem_free(m.hour.runs.at);
+    courses_clear(&m.set);
+    return left_out;
+}
+
+/* Broken if an advance between two devices goes unnoticed, or if a new meter that begins lower, or
+ * a range without the boundary, raises a doubt. */
+static void
+an_advance_between_two_devices_is_noted(void **state)
+{
+    const char *const old = "50 51 52 53", *const later = "60 61 62 63";
+    (void)state;
+    for (int rows = 0; rows < 2; rows++) {
+        for (enum counter_kind kind = 0; kind < COUNTER_KIND_COUNT; kind++) {
+            assert_true(find_left_out(kind, old, later, YEAR, rows) == 7);
+            assert_true(find_left_out(kind, old, "53 54", YEAR, rows) == 0);
+            assert_true(find_left_out(kind, old, later, (struct span){0, DAY_MS}, rows) == 0);
+            assert_true(find_left_out(kind, old, later, (struct span){25 * HOUR_MS, YEAR.until},
+                                      rows) == 0);
+        }
+        assert_true(find_left_out(COUNTER_UNDECLARED, old, "2 3 4", YEAR, rows) == 0);
+        assert_true(find_left_out(COUNTER_LIFETIME, old, "0 3 4", YEAR, rows) == 0);
+        assert_true(find_left_out(COUNTER_UNDECLARED, old, "0 60 61", YEAR, rows) == 7);
+        assert_true(find_left_out(COUNTER_LIFETIME, old, "0 60 61", YEAR, rows) == 7);
+        assert_true(find_left_out(COUNTER_NET, old, "49 48", YEAR, rows) == -4);
+    }
+}
+
 static int64_t
 find_held_minutes(double value, int64_t pace_minutes, int64_t silent_minutes, int64_t stale_ms)
 {
@@ -239,6 +279,7 @@ main(void)
         cmocka_unit_test(the_examples_have_their_increase),
         cmocka_unit_test(days_add_up_to_weeks_and_years),
         cmocka_unit_test(nothing_counts_between_two_devices),
+        cmocka_unit_test(an_advance_between_two_devices_is_noted),
         cmocka_unit_test(a_value_may_be_held_for_too_long),
         cmocka_unit_test(a_declaration_names_fields),
     };

@@ -501,6 +501,41 @@ fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
     return leap_count;
 }
 
+/* A new meter usually begins below the old one, and that is no advance. */
+static bool
+is_advance(enum counter_kind kind, const struct meter_run *before, const struct meter_run *run)
+{
+    return run->first > before->last || kind == COUNTER_NET || kind == COUNTER_RESTARTING;
+}
+
+/* Judges all devices as one meter, to find what would count at their boundaries.  A lifetime
+ * counter may say 0 there, and then shows its advance with a later reading. */
+static void
+fold_boundaries(struct course *c, struct span times)
+{
+    const struct meter_run *run = c->runs.at, *before = NULL;
+    uint32_t                same_count = 0;
+    while (same_count < c->runs.count && run[same_count].device == run->device)
+        same_count++;
+    if (same_count == c->runs.count)
+        return;
+    struct meter_verdict *verdict = c->counter == COUNTER_UNDECLARED
+                                        ? meter_judge(&c->runs)
+                                        : counter_judge(&c->runs, c->counter);
+    for (uint32_t i = 0; i < c->runs.count; i++) {
+        if (verdict[i].change == CHANGE_DETOUR ||
+            (c->counter == COUNTER_LIFETIME && before && run[i].last == 0))
+            continue;
+        if (before && before->device != run[i].device && verdict[i].increase != 0 &&
+            is_advance(c->counter, before, &run[i]) && span_has(times, run[i].at.first_ms)) {
+            c->left_out_increase = meter_add(c->left_out_increase, verdict[i].increase);
+            c->left_out_ms       = run[i].at.first_ms;
+        }
+        before = &run[i];
+    }
+    mem_free(verdict);
+}
+
 /* A net meter may be below 0, where only the holds have its readings. */
 static void
 fold_likely_kind(struct course *c, struct span times)
@@ -544,6 +579,7 @@ course_fold(struct courses *set, struct course *c, uint32_t steps_max)
     struct pass pass = {c->step, c->step + c->step_count - 1, times};
     drop_overlaps(set, &c->runs);
     c->leap_count = fold_runs(&c->runs, c->counter, pass);
+    fold_boundaries(c, times);
     if (set->wants_increase && c->counter == COUNTER_UNDECLARED)
         fold_likely_kind(c, times);
     pass.times.until = time_min(times.until, set->now_ms);

@@ -59,6 +59,9 @@ struct course {
     bool                 is_approximate;
     enum counter_kind likely_counter; /* inferred if an increase is wanted, and none is declared */
     double            likely_increase;
+    /* The advances between devices, which the increase leaves out, and the time of the last one. */
+    double  left_out_increase;
+    int64_t left_out_ms;
 };
 
 /* Zero it, and set the first group of members. */

@@ -3,11 +3,18 @@
  * An increase is doubtful if no kind of counter is declared, and the kind that the readings look
  * like gives another total.  An average or integral is doubtful if the topic has no `stale-after`,
  * and a value was held far beyond the series' usual pace, as after a logger has died at 400 W.
- * In both cases, more than 1 % of the figure must be at stake.  A doubt changes no figure. */
+ * In both cases, more than 1 % of the figure must be at stake.
+ *
+ * An increase is also doubtful if a rename's boundary leaves out any advance of the counter, since
+ * both names may be the same meter.  The course has that as `left_out_increase`.  A doubt changes
+ * no figure. */
 #ifndef SERIES_DOUBTS_H
 #define SERIES_DOUBTS_H
 
 #include "history/series/course.h"
+
+#define DOUBTS_SAME_METER                                                                          \
+    "if both names are the same meter, run 'hearsay rename OLD NEW --same-meter'"
 
 /* These two need a folded course.  The first returns the likely kind, or COUNTER_UNDECLARED if the
  * increase is not in doubt.  The second returns the longest doubtful hold, or 0. */

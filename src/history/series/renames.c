@@ -47,6 +47,12 @@ compare_names(struct series_name a, struct series_name b)
 }
 
 bool
+series_names_are_equal(struct series_name a, struct series_name b)
+{
+    return compare_names(a, b) == 0;
+}
+
+bool
 rename_parse_factor(struct str text, double *factor)
 {
     bool is_word = text.n > 0 && text.p[0] > '9';
@@ -272,7 +278,9 @@ pass_name(const struct rename_view *view, struct series_name name, int64_t ms, b
             continue;
         onward = r->state == RENAME_WORKS ? r : onward;
         effect->factor *= r->factor > 0 ? r->factor : 1;
-        effect->device = (uint16_t)(effect->device * (RENAMES_MAX + 7) + (r - view->all->at) + 1);
+        if (!r->is_same_meter)
+            effect->device =
+                (uint16_t)(effect->device * (RENAMES_MAX + 7) + (r - view->all->at) + 1);
     }
     return onward;
 }

@@ -9,8 +9,8 @@
  * home/old alone gets what it always got.
  *
  * A rename may multiply the old readings by a *factor*, for a change of unit.  It is also a
- * boundary between two *devices*, across which no meter counts.  A rename *in place* keeps the
- * name, and has only these two effects. */
+ * boundary between two *devices*, across which no meter counts, unless it declares that both names
+ * are the *same meter*.  A rename *in place* keeps the name, and has only these two effects. */
 #ifndef SERIES_RENAMES_H
 #define SERIES_RENAMES_H
 
@@ -37,6 +37,7 @@ struct rename {
         RENAME_BEYOND_LIMIT
     } state;
     double factor; /* 0: none was given.  A rename in place needs one. */
+    bool   is_same_meter;
 };
 
 /* An immutable blob.  In all functions below, NULL stands for no renames. */
@@ -48,6 +49,7 @@ struct renames {
 /* Returns NULL, or what is wrong with the text.  The name points into it. */
 const char *series_name_parse(struct str text, struct series_name *name);
 void        series_name_write(struct series_name name, struct buf *out);
+bool        series_names_are_equal(struct series_name a, struct series_name b);
 
 #define RENAME_FACTORS "a number from 1e-9 to 1e9, such as 1000 from kWh to Wh"
 bool rename_parse_factor(struct str text, double *factor);
@@ -98,7 +100,7 @@ bool renames_follow(const struct rename_view *view, const struct leg *leg, struc
 
 struct rename_effect {
     double   factor;
-    uint16_t device; /* a hash of the renames; 0 for a name's own readings */
+    uint16_t device; /* a hash of the renames between devices; 0 for a name's own readings */
 };
 /* Returns what the renames do to a stored field that appears in this leg as `shown`. */
 struct rename_effect renames_find_effect(const struct rename_view *view, const struct leg *leg,

@@ -13,5 +13,7 @@ struct renames *server_renames(struct server *s);
 const char *server_check_rename(struct server *s, const struct rename *r);
 /* Publishes a checked rename, or its undoing if r->to is zeroed, like server_publish(). */
 MUST_USE enum err server_rename(struct conn *c, const struct rename *r, uint64_t ref);
+/* Publishes r->is_same_meter for a stored rename, in the same way. */
+MUST_USE enum err server_declare_meter(struct conn *c, const struct rename *r, uint64_t ref);
 
 #endif

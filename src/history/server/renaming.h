@@ -2,7 +2,14 @@
  *
  * The key is "rename/" and a hash of the old name, so the last write for a name wins.  The body has
  * three lines: the old name, the new name, and the time.  An undone rename keeps only the first
- * line, because a broker that was away would not be told of a deleted record. */
+ * line, because a broker that was away would not be told of a deleted record.
+ * A factor is a fourth line.
+ *
+ * Earlier releases would drop a rename with a further line.  So the *declaration* that both names
+ * are the same meter is a record of its own, which they keep, pass on and ignore.  Its key has
+ * "meter-" before the hash, and its body has the two names, or only the old one if it is withdrawn.
+ * It holds only if it is newer than the rename.  Thus an undo ends it, at any release, and a
+ * declaration never overwrites what the other side of a partition has done to the rename. */
 #ifndef SERVER_EMBEDDED_RENAMING_H
 #define SERVER_EMBEDDED_RENAMING_H
 
@@ -11,12 +18,13 @@
 #include "core/types/types_record.h"
 
 #define RENAME_RECORDS "rename/"
+#define METER_RECORDS RENAME_RECORDS "meter-"
 
 struct server;
 
 /* A zeroed struct is ready. */
 struct renaming {
-    struct map      records; /* by the hash of their keys */
+    struct map      records, declarations; /* by the hash of their keys */
     struct renames *renames; /* made from the records when needed; NULL after a change */
 };
 

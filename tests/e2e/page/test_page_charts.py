@@ -168,6 +168,18 @@ def test_the_kind_of_a_counter(cluster, tmp_path):
 
 
 @pytest.mark.long
+def test_an_advance_across_a_rename_is_doubtful(cluster):
+    """Broken if the chart of a renamed meter hides that its total lacks an advance, or names another remedy."""
+    [broker] = cluster.make(1, args=STATISTICS)
+    start = charts.midnight(5)
+    charts.publish(broker, [("old" if i < 5 else "gas", {"energy": 100 + 3 * i}, start + 3600 * i) for i in range(10)])
+    assert broker.http("POST", "/renames?from=old&to=gas").status == 200
+    with Page(broker.url("/#charts?topic=gas&field=energy&since=7d"), timezoneId="UTC") as page:
+        page.wait(".doubts", "a rename leaves out an advance of 3")
+        assert "--same-meter" in page.text(".doubts")
+
+
+@pytest.mark.long
 def test_a_year_of_a_meter_has_twelve_months(cluster):
     """Broken if the bars of a range such as "1 year", and so their total, cover more than that range."""
     [broker] = cluster.make(1, args=STATISTICS)

@@ -64,6 +64,25 @@ SCENARIO(a_circle_from_both_sides_of_a_cut_has_no_effect)
     expect_within(PATIENCE_MS, has_points(B, "new", "x"));
 }
 
+/* A declaration would get lost in a cut, or would bring back a rename that was undone. */
+SCENARIO(a_declared_meter_survives_a_cut_and_yields_to_an_undo)
+{
+    start_with_readings(2);
+    expect_http(200, A, "POST /renames?from=old&to=new", "");
+    expect_http(200, A, "POST /renames?from=gone&to=other", "");
+    expect_within(PATIENCE_MS, has_text(B, "/renames", "gone"));
+    net_isolate(1 << B);
+    expect_http(200, A, "DELETE /renames?from=gone", "");
+    expect_http(200, B, "POST /renames?from=old&to=new&same-meter=1", "");
+    expect_http(200, B, "POST /renames?from=gone&to=other&same-meter=1", "");
+    machine_cut_power(B);
+    start_broker(B);
+    net_heal_all();
+    for (uint32_t broker = A; broker <= B; broker++)
+        expect_within(PATIENCE_MS, has_text(broker, "/renames", "same_meter") &&
+                                       !has_text(broker, "/renames", "gone"));
+}
+
 /* An answer would not tell the truth about what the broker has changed. */
 SCENARIO(a_full_disk_refuses_a_correction_or_carries_it_out)
 {
@@ -71,6 +90,7 @@ SCENARIO(a_full_disk_refuses_a_correction_or_carries_it_out)
     disk_set_full(A, true);
     world_run_for(3000);
     expect_http(507, A, "POST /renames?from=old&to=new", "");
+    expect_http(507, A, "POST /renames?from=old&to=new&same-meter=1", "");
     bool is_removed = status_of(http_begin(A, REMOVAL, "")) == 200;
     expect_that(has_points(A, "old", "x") != is_removed);
     disk_set_full(A, false);
