@@ -161,6 +161,8 @@ advances_report(struct hearsay *h, const struct options *o, const struct view *r
     if (s.count > SHOWN_MAX)
         cli_sayf(o, "%u fields have such an advance in all\n", s.count);
     if (s.count > 0)
-        cli_sayf(o, "if both names are the same meter, repeat this command with --same-meter\n");
+        cli_sayf(o,
+                 "if both names are the same meter, run: hearsay rename '%s' '%s' --same-meter\n",
+                 o->operand[0], o->operand[1]);
     arena_fini(&s.arena);
 }

@@ -110,7 +110,6 @@ def test_the_status_reports_writes_that_are_gone(cluster: Cluster, crashed: str 
     assert status(broker)["missed"] == 4
 
 
-@pytest.mark.long
 def test_the_status_reports_the_part_that_is_gone(cluster: Cluster) -> None:
     """Broken if a loss goes unnoticed because the later writes are still in the log."""
     [broker] = cluster.make(1, start=False)

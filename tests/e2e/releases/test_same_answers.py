@@ -55,8 +55,8 @@ def find_reason(name, values, old, new):
         return "the rights have one more key"
     if name in ("final", "grace", "own_address") and new[0] == 400:
         return "0.4.0 does not know this parameter of work groups"
-    if name == "factor" or new[1] != old[1] == new[1].replace(", factor", ""):
-        return "a rename has a factor"
+    if name in ("factor", "same-meter") or new[1] != old[1] == new[1].replace(", factor, same-meter", ""):
+        return "a rename has a factor, and may join the same meter"
     if name == "start" and "start must be" in new[1]:
         return "an existing group refuses an invalid start"
     if "give either" in old[1] and values == ["%zz"] and new[0] == 400:
