@@ -39,7 +39,7 @@ groups:
     expr: hearsay_member_ill == 1
     for: 2m
     labels: {severity: warning}
-    annotations: {summary: "{{ $labels.member }} cannot store, is behind or is unreachable: see hearsay status at {{ $labels.instance }}"}
+    annotations: {summary: "{{ $labels.member }} is ill or unreachable: see hearsay status at {{ $labels.instance }}"}
   - alert: HearsayLacksMessages
     expr: hearsay_lack > 0 and delta(hearsay_lack[2m]) >= 0
     for: 1m

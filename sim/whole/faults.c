@@ -8,6 +8,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/stall.h"
+#include "sim/whole/clients/duties.h"
 #include "sim/whole/os/os.h"
 
 #include <stdio.h>
@@ -518,12 +519,15 @@ begin_long_cut(uint32_t a, uint32_t b)
 static void
 end_slowness(uint32_t broker, uint32_t unused)
 {
-    disk_set_slow(broker, 0, 0);
+    if (!is_ill(broker, FAULT_long_slow))
+        disk_set_slow(broker, 0, 0);
 }
 
 static bool
 inject_slow_disk(uint32_t broker, uint32_t other)
 {
+    if (is_ill(broker, FAULT_long_slow))
+        return false;
     disk_set_slow(broker, draw(5, draw(0, 2) == 0 ? 1500 : 200), 0);
     schedule(draw_duration_ms(), end_slowness, broker, 0);
     return true;
@@ -532,6 +536,8 @@ inject_slow_disk(uint32_t broker, uint32_t other)
 static bool
 inject_slow_word(uint32_t broker, uint32_t other)
 {
+    if (is_ill(broker, FAULT_long_slow))
+        return false;
     disk_set_slow(broker, 0, draw(5, draw(0, 2) == 0 ? 1500 : 200));
     schedule(draw_duration_ms(), end_slowness, broker, 0);
     return true;
@@ -840,6 +846,37 @@ inject_any(uint32_t a, uint32_t b)
         schedule(draw(0, draw(0, 4) == 0 ? 300 : 2 * faults.plan.gap_ms), inject_any, a, b);
 }
 
+/* The first sync of a new WAL also syncs its folder.  If the two take disk-timeout, the disk hangs
+ * by the manual's definition.  disk_set_hanging() ends that incident. */
+static void
+begin_long_slowness(uint32_t broker)
+{
+    enum { DISK_TIMEOUT_MS = 10000 };
+    uint32_t sync_ms = draw(1000, 9000);
+    disk_set_slow(broker, sync_ms, 0);
+    if (2 * sync_ms >= DISK_TIMEOUT_MS)
+        incident_begin(INCIDENT_HUNG_DISK, broker, broker, 0);
+}
+
+static void
+crash_again(uint32_t broker, uint32_t unused)
+{
+    uint32_t down_ms = draw(0, 2000);
+    machine_kill(broker);
+    schedule_quietly(down_ms, start_when_free, broker, 0);
+    schedule(down_ms + draw(1000, 9000), crash_again, broker, 0);
+}
+
+static void
+stall_again(uint32_t broker, uint32_t unused)
+{
+    uint32_t stall_ms = draw(2000, 9000);
+    if (machine_state(broker) == MACHINE_RUNNING)
+        machine_pause(broker);
+    schedule_quietly(stall_ms, resume_broker, broker, 0);
+    schedule(stall_ms + draw(300, stall_ms / 2), stall_again, broker, 0);
+}
+
 /* An illness begins among the other faults, and outlasts them, so that the brokers that are well
  * have to do without the ill ones (clients/duties.h). */
 static void
@@ -859,8 +896,15 @@ begin_illness(uint32_t broker, uint32_t unused)
         disk_set_failing(broker, 100);
     else if (f == FAULT_long_pause)
         machine_pause(broker);
+    else if (f == FAULT_long_slow)
+        begin_long_slowness(broker);
+    else if (f == FAULT_crash_loop)
+        crash_again(broker, 0);
+    else if (f == FAULT_stutter)
+        stall_again(broker, 0);
     else
         machine_cut_power(broker);
+    duties_set_wavering(faults.ill_with[FAULT_crash_loop] | faults.ill_with[FAULT_stutter]);
 }
 
 /* At least one broker falls ill, and one is spared unless it is alone. */
@@ -950,6 +994,7 @@ faults_end(void)
     if (plan_illnesses(&faults.plan))
         world_run_for(faults.ill_with[FAULT_hung_sync] ? 2 * ILLNESS_MS : ILLNESS_MS);
     memset(faults.ill_with, 0, sizeof faults.ill_with);
+    duties_set_wavering(0);
     faults.is_on = false;
     LIST_EACH(node, &faults.calendar)
     cancel_appointment(LIST_OF(node, struct appointment, in_calendar));

@@ -4,6 +4,9 @@
  * over its clients, and send their wills.  The process wakes up with its old picture of the
  * cluster, and must not act on that until it has had the time to hear from its peers.
  *
+ * A process that keeps stalling may never have that time.  Its stalls are *chronic* if they follow
+ * each other within STALL_CALM_MS, and add up to STALL_CHRONIC_MS without the first one.
+ *
  * A process has one watch, which belongs to its engine.  The engine says when it is next due to
  * run, and calls stall_notice() whenever it does run.  All other modules only ask the watch. */
 #ifndef BASE_STALL_H
@@ -14,12 +17,17 @@
 enum {
     STALL_MS          = 1000, /* a process that runs later than this has stalled */
     STALL_RECOVERY_MS = 3000, /* the time in which all peers hear of it again, and say so */
+    STALL_CALM_MS     = 10000,
+    STALL_CHRONIC_MS  = 3000,
 };
 
 struct stall_watch {
     struct mono ran_at;       /* the last call of stall_notice() */
     struct mono due;          /* when the process wants to run; the engine keeps this up to date */
     struct mono recovered_at; /* the end of the recovery from the last stall */
+    struct mono calm_at;      /* STALL_CALM_MS after the last stall */
+    uint64_t    last_ms;      /* the length of that stall */
+    uint64_t    repeated_ms;  /* the sum of the stalls since the last calm, without the first */
 };
 
 /* Returns true if the process has not run for longer than STALL_MS.  It may merely have been idle
@@ -38,6 +46,9 @@ stall_notice(struct stall_watch *w, struct mono now)
     w->ran_at        = now;
     if (late_ms <= STALL_MS)
         return 0;
+    w->repeated_ms  = mono_reached(w->due, w->calm_at) ? 0 : w->repeated_ms + late_ms;
+    w->last_ms      = late_ms;
+    w->calm_at      = mono_after(now, STALL_CALM_MS);
     w->due          = now;
     w->recovered_at = mono_after(now, STALL_RECOVERY_MS);
     return late_ms;
@@ -48,6 +59,12 @@ static inline bool
 stall_is_recent(const struct stall_watch *w, struct mono now)
 {
     return mono_since(now, w->due) > STALL_MS || !mono_reached(now, w->recovered_at);
+}
+
+static inline bool
+stall_is_chronic(const struct stall_watch *w, struct mono now)
+{
+    return w->repeated_ms >= STALL_CHRONIC_MS && !mono_reached(now, w->calm_at);
 }
 
 #endif

@@ -210,18 +210,26 @@ put_older(const struct view *all, const char *what, const char *format)
 static void
 put_ill_members(const struct view *all)
 {
+    static const struct {
+        const char *health, *text;
+    } lines[] = {
+        {"behind",
+         "is behind, and lacks messages of other brokers: check its network and its disk"},
+        {"cannot store", "cannot store: its disk is full, fails or hangs"},
+        {"slow", "is slow: its disk needs a second or more for a sync"},
+        {"stalling", "keeps stalling: check the load and the memory of its machine"},
+    };
     struct json_value item;
     struct view       member;
     struct str        rest = view_items(view_get(all, "members"));
     while (view_next(&rest, &item) && view_open(&member, item.raw)) {
-        bool is_behind = view_has_text(&member, "health", STR("behind"));
-        if (!is_behind && !view_has_text(&member, "health", STR("cannot store")))
-            continue;
-        printf("%shealth%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
-        put(is_behind ? "%.*s is behind, and lacks messages of other brokers: check its network "
-                        "and its disk\n"
-                      : "%.*s cannot store: its disk is full, fails or hangs\n",
-            view_get(&member, "address"));
+        for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+            if (!view_has_text(&member, "health", str_of(lines[i].health)))
+                continue;
+            printf("%shealth%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
+            put("%.*s ", view_get(&member, "address"));
+            puts(lines[i].text);
+        }
     }
 }
 

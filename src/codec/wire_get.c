@@ -555,6 +555,14 @@ wire_get_clocks(struct wire_in *in, struct frame *f)
 }
 
 void
+wire_get_health(struct wire_in *in, struct frame *f)
+{
+    f->health.sync_ms        = (uint32_t)get(in, 4);
+    f->health.is_slow        = get_bool(in);
+    f->health.keeps_stalling = get_bool(in);
+}
+
+void
 wire_get_ages(struct wire_in *in, struct frame *f)
 {
     struct anchor *at = in->s->anchor;

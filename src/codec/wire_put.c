@@ -267,6 +267,14 @@ wire_put_clocks(struct wire_out *o, const struct frame *f)
 }
 
 void
+wire_put_health(struct wire_out *o, const struct frame *f)
+{
+    put(o, f->health.sync_ms, 4);
+    put(o, f->health.is_slow, 1);
+    put(o, f->health.keeps_stalling, 1);
+}
+
+void
 wire_put_ages(struct wire_out *o, const struct frame *f)
 {
     if (f->ages.count > ANCHORS_MAX)

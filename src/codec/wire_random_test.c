@@ -335,6 +335,11 @@ random_frame(enum frame_kind kind)
     case FRAME_GROUP:
         f.group = (struct frame_group){random_route(), words(TEXT_BYTES)};
         break;
+    case FRAME_HEALTH:
+        f.health.sync_ms        = (uint32_t)number(UINT32_MAX);
+        f.health.is_slow        = number(1);
+        f.health.keeps_stalling = number(1);
+        break;
     case FRAME_CLOCKS:
         f.clocks = (struct frame_clocks){{(int64_t)number(INT64_MAX)}, number(STAMP_MAX)};
         break;

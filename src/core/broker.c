@@ -658,6 +658,8 @@ on_room(struct broker *b, const struct fact *f)
 {
     gossip_room(&b->gossip, f->room.too_large > 0 ? f->room.too_large : SIZE_MAX, b->now);
     b->deferral.is_disk_scarce = f->room.is_scarce;
+    b->has_slow_syncs          = f->room.has_slow_syncs;
+    b->sync_ms                 = f->room.sync_ms;
     if (b->disk_hangs != f->room.hangs) {
         b->disk_hangs = f->room.hangs;
         gossip_set_hanging(&b->gossip, b->disk_hangs);
@@ -766,6 +768,7 @@ broker_step(struct broker *b, struct mono now, struct wall wall, const struct fa
         bully_stalled(&b->bully, now);
         gossip_stalled(&b->gossip, now);
         ready_stalled(&b->ready, now);
+        readiness_tell(b);
     }
     b->answer.err   = on[fact->kind](b, fact);
     b->answer.at    = b->out.at;

@@ -58,7 +58,7 @@ enum fact_kind {
     FACT_FORGET,     /* the operator removes a member; out: OK, NOTFOUND, INVALID (self) */
     FACT_IDLE,       /* nothing was stored for a while: memory is given back */
     FACT_RETAINED,   /* a step of retention is on disk */
-    FACT_ROOM,       /* the disk is short of room, or hangs, or that is over */
+    FACT_ROOM,       /* the disk is short of room, is slow, or hangs, or that is over */
     FACT_OPTIONS,    /* the operator changed what can change */
     FACT_TAKE,       /* a client connected; out: see struct client_connected */
     FACT_TAKE_DROP,  /* it left, before or after TAKEN */
@@ -169,10 +169,12 @@ struct fact {
         const struct retained       *retained;  /* borrowed */
         const struct broker_options *options;   /* borrowed */
         struct {
-            bool   enough;    /* also false if a broker whose disk hangs gives way to a member */
-            size_t too_large; /* texts of so many bytes and more do not fit; 0: all do */
-            bool   is_scarce; /* little more than the reserve is free */
-            bool   hangs;     /* commits do not end, so the broker tells its peers that it is ill */
+            bool     enough;    /* also false if a broker whose disk hangs gives way to a member */
+            size_t   too_large; /* texts of so many bytes and more do not fit; 0: all do */
+            bool     is_scarce; /* little more than the reserve is free */
+            bool     hangs; /* commits do not end, so the broker tells its peers that it is ill */
+            bool     has_slow_syncs; /* this and the next one: see core/members/health.h */
+            uint32_t sync_ms;
         } room;
         struct {
             struct str filter; /* valid; empty: any message */

@@ -490,6 +490,7 @@ static on_frame *const on[FRAME_KIND_END] = {
     [FRAME_GROUP]       = group_frame,
     [FRAME_CLOCKS]      = past_on_clocks,
     [FRAME_AGES]        = past_on_ages,
+    [FRAME_HEALTH]      = readiness_on_health,
 };
 
 /* Any byte will do: over a slow link a frame may take longer than silence may last. */

@@ -71,19 +71,20 @@ enum {
 enum link_state { LINK_FREE, LINK_HELLO, LINK_RIVAL, LINK_UP, LINK_CLOSING, LINK_STATE_COUNT };
 
 struct link {
-    enum link_state state;
-    bool            dialled;
-    struct addr     dial_addr; /* dialled: where to */
-    struct addr     addr;      /* announced */
-    uint64_t        nonce;
-    uint32_t        capabilities; /* the peer's, enum capability */
-    uint8_t         host_bytes;
-    char            host[HOST_BYTES_MAX];
-    uint8_t         member; /* UP: slot in the roster */
-    struct mono     opened, heard, deadline;
-    bool            answered; /* a ping, since the last tick */
-    uint32_t        rival_of; /* RIVAL: the older link */
-    uint64_t        rival_ping;
+    enum link_state     state;
+    bool                dialled;
+    struct addr         dial_addr; /* dialled: where to */
+    struct addr         addr;      /* announced */
+    uint64_t            nonce;
+    uint32_t            capabilities; /* the peer's, enum capability */
+    uint8_t             host_bytes;
+    char                host[HOST_BYTES_MAX];
+    uint8_t             member; /* UP: slot in the roster */
+    struct mono         opened, heard, deadline;
+    bool                answered; /* a ping, since the last tick */
+    uint32_t            rival_of; /* RIVAL: the older link */
+    uint64_t            rival_ping;
+    struct frame_health our_health, their_health; /* UP: as last sent, and as last received */
 };
 
 /* What was said of a link: said again only after COMPLAINT_MS, since who is refused
@@ -164,8 +165,11 @@ struct broker {
     uint64_t              pings;
     bool                  disk_works, probing, saving_members, stopping, said_goodbye;
     bool                  made_last_probe;
-    bool                  has_room;             /* FACT_ROOM; publishes and batches in want both */
-    bool                  disk_hangs;           /* FACT_ROOM; publishes wait if `has_room` */
+    bool                  has_room;       /* FACT_ROOM; publishes and batches in want both */
+    bool                  disk_hangs;     /* FACT_ROOM; publishes wait if `has_room` */
+    bool                  has_slow_syncs; /* FACT_ROOM, as is the next one */
+    uint32_t              sync_ms;
+    enum illness          illness;              /* as readiness_tell() has last found it */
     bool                  is_full;              /* that is why the disk does not work */
     uint64_t              answered;             /* serial of the last stored publish that was */
     uint64_t              live_published;       /* messages */
@@ -353,6 +357,7 @@ void readiness_tick(struct broker *b);
 /* Brings b->stream_problem up to date, and logs a change. */
 void readiness_check_streams(struct broker *b);
 void readiness_tell(struct broker *b);
+void readiness_on_health(struct broker *b, uint32_t link, const struct frame *f);
 /* Finds the members that are behind, and logs what has changed in the cluster. */
 void report_changes(struct broker *b);
 /* Is every member there, so that what nobody shows is lost? */

@@ -1,11 +1,13 @@
-/* broker_ready.c - connects the broker with four modules that watch the cluster.
+/* broker_ready.c - connects the broker with five modules that watch the cluster.
  *
- * This file gathers the state of links, roster and disk for ready.h (may clients be sent here?),
- * lag.h (which members are behind?), gossip_lost.h (are missing messages lost for good?) and
- * report.h (which changes are logged for the operator?), and acts on their answers. */
+ * This file gathers the state of links, roster and disk for ready.h (has this broker caught up?),
+ * lag.h (which members are behind?), health.h (should this broker give way?), gossip_lost.h (are
+ * missing messages lost for good?) and report.h (which changes are logged for the operator?), and
+ * acts on their answers. */
 #include "core/broker_part.h"
 #include "core/gossip/gossip_lost.h"
 #include "core/log/stream_quota.h"
+#include "core/members/health.h"
 
 #include "base/trace.h"
 
@@ -112,12 +114,6 @@ readiness_tick(struct broker *b)
         readiness_tell(b);
 }
 
-static bool
-can_publish(const struct broker *b)
-{
-    return !b->newcomer.is_waiting && broker_disk_works(b) && !b->stream_problem;
-}
-
 static uint32_t
 find_able_peers(const struct broker *b, struct mono now)
 {
@@ -138,36 +134,88 @@ broker_standby(const struct broker *b, struct mono now)
     return able != 0 ? STANDBY_ABLE : STANDBY_NONE;
 }
 
-/* A load balancer cuts the clients of a broker that is not ready.  So a hanging disk is a reason
- * only if they can do better: at the member to which this broker has given way, or perhaps at one
- * that it cannot reach. */
-static bool
-should_clients_leave_hanging_disk(const struct broker *b, struct mono now)
-{
-    return b->disk_hangs && (!broker_disk_works(b) || (roster_members(&b->roster) &
-                                                       ~roster_reachable(&b->roster, now)) != 0);
-}
+/* ---- health ---- */
 
 /* Two brokers that are behind each other both stay able, because neither would do better.  So do
  * brokers that lack the same messages: the sender's uplink is then the bottleneck, and the
  * cluster's work should not move behind it. */
-static bool
-is_behind_able_peer(const struct broker *b, struct mono now)
+static void
+add_facts_of_peers(const struct broker *b, struct mono now, struct health_facts *f)
 {
-    uint32_t better = b->lag.ahead & ~b->lag.behind;
-    uint32_t able   = better != 0 ? find_able_peers(b, now) : 0;
-    return (able & better) != 0 && (able & b->lag.alike) == 0;
+    struct roster_view view;
+    roster_view(&b->roster, now, &view);
+    const uint32_t able    = view.reachable & view.able & ~(1u << ROSTER_SELF);
+    const uint32_t known   = able | find_peers_without_disk(b, view.linked & view.reachable);
+    f->has_member_in_doubt = (roster_members(&b->roster) & ~(1u << ROSTER_SELF) & ~known) != 0;
+    f->has_able_peer       = able != 0;
+    f->is_behind_able_peer =
+        (able & b->lag.ahead & ~b->lag.behind) != 0 && (able & b->lag.alike) == 0;
+    for (const struct link *l = b->link; l < b->link + b->link_end; l++) {
+        if (l->state != LINK_UP || !(able >> l->member & 1) || l->their_health.keeps_stalling)
+            continue;
+        if (!f->has_steady_peer || l->their_health.sync_ms < f->peer_sync_ms)
+            f->peer_sync_ms = l->their_health.sync_ms;
+        f->has_steady_peer = true;
+    }
+}
+
+static struct health
+judge_health(const struct broker *b, struct mono now)
+{
+    struct health_facts f = {
+        .is_stopping    = b->stopping,
+        .has_caught_up  = b->ready.is_ready,
+        .is_newcomer    = b->newcomer.is_waiting,
+        .has_link       = !b->ready.is_ready && roster_linked(&b->roster) != 0,
+        .lacks_stream   = b->stream_problem != NULL,
+        .disk           = !b->disk_works && !b->is_full ? HEALTH_DISK_FAILS
+                          : !broker_disk_works(b)       ? HEALTH_DISK_FULL
+                                                        : HEALTH_DISK_WORKS,
+        .disk_hangs     = b->disk_hangs,
+        .has_slow_syncs = b->has_slow_syncs,
+        .sync_ms        = b->sync_ms,
+        .keeps_stalling = stall_is_chronic(&b->roster.stall, now),
+        .was_slow       = b->illness == ILLNESS_SLOW,
+    };
+    /* Each turn of the dispatcher asks, and the view of the roster is expensive. */
+    if (!broker_is_disk_healthy(b) || f.has_slow_syncs || f.keeps_stalling || b->lag.ahead != 0)
+        add_facts_of_peers(b, now, &f);
+    return health_judge(&f);
 }
 
 void
 readiness_tell(struct broker *b)
 {
-    roster_disk(&b->roster, b->ready.is_ready && can_publish(b) && !b->disk_hangs &&
-                                !is_behind_able_peer(b, b->now));
+    const struct health h = judge_health(b, b->now);
+    b->illness            = h.illness;
+    roster_disk(&b->roster, h.is_able);
 }
 
 static void
-review_lag(struct broker *b)
+send_health(struct broker *b)
+{
+    const struct frame f = {.kind   = FRAME_HEALTH,
+                            .health = {b->sync_ms, b->illness == ILLNESS_SLOW,
+                                       stall_is_chronic(&b->roster.stall, b->now)}};
+    for (uint32_t i = 0; i < b->link_end; i++) {
+        struct frame_health *told = &b->link[i].our_health;
+        if (b->link[i].state != LINK_UP || !(b->link[i].capabilities & CAN_0_6_0) ||
+            (told->sync_ms == f.health.sync_ms && told->is_slow == f.health.is_slow &&
+             told->keeps_stalling == f.health.keeps_stalling))
+            continue;
+        *told = f.health;
+        out_send(&b->out, i, &f);
+    }
+}
+
+void
+readiness_on_health(struct broker *b, uint32_t link, const struct frame *f)
+{
+    b->link[link].their_health = f->health;
+}
+
+static void
+review_health(struct broker *b)
 {
     uint32_t peers = 0;
     for (uint32_t i = 0; i < b->link_end; i++)
@@ -175,6 +223,7 @@ review_lag(struct broker *b)
             peers |= 1u << b->gossip.link[i].member;
     lag_review(&b->lag, &b->journal, peers, b->now);
     readiness_tell(b);
+    send_health(b);
 }
 
 bool
@@ -191,6 +240,14 @@ broker_illness(const struct broker *b, uint8_t slot)
     if (slot == ROSTER_SELF ? !broker_is_disk_healthy(b)
                             : link < LINKS_MAX && b->gossip.link[link].their_flags & HEADS_NO_STORE)
         return ILLNESS_NO_STORE;
+    /* A member that is slow or keeps stalling is often behind, too, but this names the cause. */
+    if (slot == ROSTER_SELF && (b->illness == ILLNESS_SLOW || b->illness == ILLNESS_STALLING))
+        return b->illness;
+    if (slot != ROSTER_SELF && link < LINKS_MAX && !roster_member(&b->roster, slot)->row.able) {
+        const struct frame_health *theirs = &b->link[link].their_health;
+        if (theirs->is_slow || theirs->keeps_stalling)
+            return theirs->is_slow ? ILLNESS_SLOW : ILLNESS_STALLING;
+    }
     return b->lag.behind >> slot & 1 ? ILLNESS_BEHIND : ILLNESS_NONE;
 }
 
@@ -202,40 +259,22 @@ is_coordinator_behind(const struct broker *b)
     return slot >= 0 && b->lag.behind >> slot & 1;
 }
 
-static struct readiness
-find_readiness(const struct broker *b, struct mono now)
-{
-    if (b->stopping)
-        return (struct readiness){.kind = READINESS_STOPPING};
-    /* Disk problems are reported first, because missing messages cannot be stored without a
-     * disk. */
-    uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
-    if (should_clients_leave_hanging_disk(b, now) || (!b->disk_works && !b->is_full))
-        return (struct readiness){.kind = READINESS_DISK, .missing = missing};
-    if (!broker_disk_works(b) && (!b->ready.is_ready || find_able_peers(b, now) != 0))
-        return (struct readiness){.kind = READINESS_FULL, .missing = missing};
-    if (b->newcomer.is_waiting)
-        return (struct readiness){.kind = READINESS_NEWCOMER, .missing = missing};
-    if (!b->ready.is_ready)
-        return (struct readiness){.kind    = roster_linked(&b->roster) ? READINESS_CATCHING_UP
-                                                                       : READINESS_SEEKING,
-                                  .missing = missing};
-    return (struct readiness){.kind = b->stream_problem ? READINESS_STREAMS : READINESS_READY};
-}
-
 struct readiness
 broker_readiness(const struct broker *b, struct mono now)
 {
-    struct readiness r  = find_readiness(b, now);
-    r.has_caught_up     = b->ready.is_ready;
-    r.stream_problem    = b->stream_problem;
-    r.holds_publishes   = log_is_recovering(b);
-    r.accepts_publishes = !b->stopping && can_publish(b) && r.kind != READINESS_DISK;
-    r.disk_hangs        = b->disk_hangs;
-    r.is_relieved =
-        broker_disk_works(b) ? is_behind_able_peer(b, now) : find_able_peers(b, now) != 0;
-    r.are_jobs_late = b->lag.behind >> ROSTER_SELF & 1 || is_coordinator_behind(b);
-    return r;
+    const struct health h = judge_health(b, now);
+    return (struct readiness){
+        .kind    = h.kind,
+        .missing = b->ready.is_ready || b->stopping ? 0 : ready_missing(&b->ready, &b->journal),
+        .has_caught_up     = b->ready.is_ready,
+        .stream_problem    = b->stream_problem,
+        .holds_publishes   = log_is_recovering(b),
+        .accepts_publishes = h.accepts_publishes,
+        .disk_hangs        = b->disk_hangs,
+        .is_relieved       = h.is_relieved,
+        .is_slow           = h.illness == ILLNESS_SLOW,
+        .are_jobs_late     = b->lag.behind >> ROSTER_SELF & 1 || is_coordinator_behind(b),
+    };
 }
 
 bool
@@ -315,7 +354,7 @@ report_changes(struct broker *b)
 {
     if (b->said_goodbye || !report_is_due(&b->report, b->now))
         return; /* after our goodbye the peers close their links, which is not worth logging */
-    review_lag(b);
+    review_health(b);
     struct report_view view = {.roster   = &b->roster,
                                .silent   = find_silent_members(b),
                                .accepted = bully_token(&b->bully),

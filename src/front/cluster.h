@@ -28,7 +28,7 @@ struct cluster_member {
      *   linked       this broker has a direct link to the member
      *   reachable    the member can be reached, directly or through others
      *   able         the member can be elected: it is ready, is no newcomer, has a working disk
-     *                with room, is not behind an able peer, and has been up for 3 s
+     *                with room, has not given way (core/members/health.h), and has been up for 3 s
      *   away         the member has announced that it is stopping
      *   coordinator  the member is the coordinator */
     bool self, linked, reachable, able, away, coordinator;
@@ -50,11 +50,22 @@ struct cluster_member {
 static inline const char *
 cluster_member_health(const struct cluster_member *m)
 {
+    static const char *const word[] = {[ILLNESS_NO_STORE] = "cannot store",
+                                       [ILLNESS_BEHIND]   = "behind",
+                                       [ILLNESS_SLOW]     = "slow",
+                                       [ILLNESS_STALLING] = "stalling"};
     if (!m->reachable)
         return "unreachable";
     if (m->illness != ILLNESS_NONE)
-        return m->illness == ILLNESS_NO_STORE ? "cannot store" : "behind";
+        return word[m->illness];
     return m->able ? "ok" : "not ready";
+}
+
+/* Returns true if the member stores and replicates its clients' messages.  A slow one does. */
+static inline bool
+cluster_member_is_serving(const struct cluster_member *m)
+{
+    return m->able || m->illness == ILLNESS_SLOW;
 }
 
 /* The strings in a view are borrowed from the engine.  Use them before returning to the loop, and
@@ -94,6 +105,8 @@ bool server_has_caught_up(const struct server *s);
 /* Returns true if this process has just stood still, and has not had the time to hear from its
  * peers since (base/stall.h). */
 bool server_has_stalled(const struct server *s);
+/* Returns true if its stalls are chronic, and the last one was shorter than `stall_ms_max`. */
+bool server_keeps_stalling(const struct server *s, uint64_t stall_ms_max);
 
 /* Both numbers include this broker.  With the engine `jetstream`, both are 1. */
 struct broker_counts {

@@ -27,6 +27,9 @@ export function judgeBrokers(c) {
   if (diskless) return ["bad", `${nameOf(diskless)} cannot store: its disk is full, fails or hangs`];
   if (!c.ready) return ["warn", c.missing > 0 ? `${name} is fetching ${many(c.missing, "message")}` : `${name} is looking for the other brokers`];
   if (behind) return ["warn", `${nameOf(behind)} is behind the other brokers`];
+  const slow = c.members.find(m => m.health === "slow"), stalling = c.members.find(m => m.health === "stalling");
+  if (slow) return ["warn", `${nameOf(slow)} has a slow disk`];
+  if (stalling) return ["warn", `${nameOf(stalling)} keeps stalling`];
   const stopped = c.members.filter(m => m.away);
   if (stopped.length > 0) return ["warn", `${many(stopped.length, "broker")} stopped`];
   const alone = c.members.length === 1;

@@ -10,6 +10,8 @@ const CLOCKS_MS = 6000, RADIUS = 19, SMALL = 12, LABEL = 84, LETTER = 7.6, FEW =
 function stateOf(m) {
   if (m.health === "cannot store") return ["gone", "cannot store"];
   if (m.health === "behind") return ["gone", "far behind"];
+  if (m.health === "slow") return ["gone", "slow disk"];
+  if (m.health === "stalling") return ["gone", "keeps stalling"];
   if (m.self) return ["", "this broker"];
   if (m.away) return ["off", "stopped"];
   if (!m.reachable) return ["gone", m.heard_ms === null ? "never seen" : `unreachable for ${duration(m.heard_ms / 1000)}`];

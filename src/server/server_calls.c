@@ -187,6 +187,13 @@ server_has_stalled(const struct server *s)
     return s->stall && stall_is_recent(s->stall, server_now(s));
 }
 
+bool
+server_keeps_stalling(const struct server *s, uint64_t stall_ms_max)
+{
+    return s->stall && stall_is_chronic(s->stall, server_now(s)) &&
+           s->stall->last_ms < stall_ms_max;
+}
+
 struct own_publishes
 server_own_publishes(const struct server *s)
 {

@@ -95,7 +95,8 @@ render_member_metrics(const struct server *s, struct buf *out)
     struct cluster_view view;
     char                address[ADDR_TEXT_BYTES];
     server_cluster(s, &view);
-    HEAD(member_ill, gauge, "1 when the member cannot store, is behind, or is unreachable");
+    HEAD(member_ill, gauge,
+         "1 when the member cannot store, is behind or slow, keeps stalling, or is unreachable");
     for (uint32_t i = 0; i < view.member_count; i++) {
         const struct cluster_member *m = &view.member[i];
         addr_text(&m->addr, address);

@@ -27,6 +27,7 @@ struct coordination {
     bool         is_alone;     /* there is no other broker that could succeed this one */
     uint32_t     count;
     struct addr  reachable[PARTNERS_MAX]; /* including this broker */
+    uint32_t     slow;                    /* a bit for each of `reachable` that has ILLNESS_SLOW */
 };
 
 struct fetch;

@@ -147,6 +147,8 @@ uint64_t store_log_bytes(struct store *s);
 
 struct store_writes {
     uint64_t bytes, syncs;
+    uint64_t wal_syncs,
+        wal_sync_ms; /* the syncs for which commits wait, and their total duration */
 };
 /* Returns what the store has written to the file and its WAL since store_open() returned.  Any
  * thread may call it. */

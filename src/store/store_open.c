@@ -310,7 +310,8 @@ store_was_corrupt(const struct store *s)
 struct store_writes
 store_writes(const struct store *s)
 {
-    return (struct store_writes){s->meter.bytes, s->meter.syncs};
+    return (struct store_writes){s->meter.bytes, s->meter.syncs, s->sync.timed_count,
+                                 s->sync.timed_ms};
 }
 
 void

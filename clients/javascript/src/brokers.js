@@ -102,12 +102,13 @@ export class Brokers {
    * Moves to a ready broker if this one is not ready, and returns true if it has moved.
    * A broker that has a full disk or is catching up still answers readers and workers, but lacks messages.
    * @param {number} index @param {AbortSignal} [signal] @param {Set<number>} [unfit]
+   * @param {string} [query] that of /readyz
    */
-  async leaveIfUnready(index, signal, unfit) {
+  async leaveIfUnready(index, signal, unfit, query) {
     const others = [...this.urls.keys()].filter(other => other !== index && !unfit?.has(other));
-    if (others.length === 0 || (await this.#probe(index, signal)) !== 503) return false;
+    if (others.length === 0 || (await this.#probe(index, signal, query)) !== 503) return false;
     for (const other of others) {
-      if ((await this.#probe(other, signal)) !== 200) continue;
+      if ((await this.#probe(other, signal, query)) !== 200) continue;
       if (this.index !== other)
         this.report(new HearsayError("not_ready", `${this.urls[index]} is not ready; moving to ${this.urls[other]}`));
       this.index = other;
@@ -116,15 +117,19 @@ export class Brokers {
     return false;
   }
 
-  /** Returns the status of /readyz, if the broker answers. @param {number} index @param {AbortSignal} [signal] */
-  async #probe(index, signal) {
+  /**
+   * Returns the status of /readyz, if the broker answers.
+   * @param {number} index @param {AbortSignal} [signal] @returns {Promise<number | undefined>}
+   */
+  async #probe(index, signal, query = "") {
     const {fetch, urls} = this;
     const scope = new Scope(signal);
     scope.limit(PROBE_MS);
     try {
-      const response = await scope.race(fetch(`${urls[index]}/readyz`, {signal: scope.signal}));
+      const response = await scope.race(fetch(`${urls[index]}/readyz${query}`, {signal: scope.signal}));
       await scope.race(response.text()); // keeps the connection usable
-      return response.status;
+      const isOlder = response.status === 400 && query; // brokers up to 0.5.0 refuse for=jobs
+      return isOlder ? await this.#probe(index, signal) : response.status;
     } catch {
       return undefined;
     } finally {

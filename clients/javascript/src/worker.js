@@ -6,6 +6,7 @@ import {describe, FinalFailure, HearsayError, RetryLater} from "./errors.js";
 import {Scope, sleep} from "./scope.js";
 import {encodeDuration, encodeForm, Message} from "./wire.js";
 
+const SLOW_MS = 1000; // a result that takes this long may have met a slow disk
 const TAKE_WAIT_S = 10;
 const LEASE_MS_MIN = 100;
 
@@ -51,9 +52,14 @@ export class Worker {
     const take = {path: `${this.#path}/take`, body: `wait=${TAKE_WAIT_S}`, waitMs: TAKE_WAIT_S * 1000};
     while (!stopping.aborted) {
       const answer = await this.#brokers.call(take, stopping);
-      if (!answer) await this.#brokers.leaveIfUnready(this.#brokers.index, stopping);
+      if (!answer) await this.#leaveUnfitBroker(stopping);
       for (const line of answer?.messages ?? []) await this.#runJob(line, stopping);
     }
+  }
+
+  /** @param {AbortSignal} stopping */
+  async #leaveUnfitBroker(stopping) {
+    await this.#brokers.leaveIfUnready(this.#brokers.index, stopping, undefined, "?for=jobs");
   }
 
   /** @param {any} line @param {AbortSignal} stopping */
@@ -68,6 +74,7 @@ export class Worker {
     const job = Object.assign(new Message(line), {attempt: line.attempt, signal: wanted.signal});
     const {verb, ...details} = await this.#handle(job).finally(() => running.abort());
     wanted.abort();
+    const settlingBegan = performance.now();
     try {
       // Even after the loss of the lease, "done" may still count.
       const call = {path: `${this.#path}/${verb}`, body: encodeForm({...lease, ...details})};
@@ -76,6 +83,7 @@ export class Worker {
       this.#leaseMs = undefined;
       this.#brokers.report(new Error(`job ${job.id} may run again: ${describe(error)}`));
     }
+    if (performance.now() - settlingBegan >= SLOW_MS && !stopping.aborted) await this.#leaveUnfitBroker(stopping);
   }
 
   /** Runs the handler, and returns how to settle the job. @param {api.Job} job */

@@ -119,29 +119,31 @@ class Brokers:
             except HearsayError as error:
                 await attempts.recover(error)
 
-    async def leave_if_unready(self, index: int, unfit: Container[int] = ()) -> bool:
+    async def leave_if_unready(self, index: int, unfit: Container[int] = (), query: str = "") -> bool:
         """Moves to a ready broker if this one is not ready, and returns True if it has moved.
 
         A broker that has a full disk or is catching up still answers readers and workers, but lacks messages.
+        `query` is that of /readyz.
         """
         others = [other for other in range(len(self.urls)) if other != index and other not in unfit]
-        if others and await self._probe(index) == 503:
+        if others and await self._probe(index, query) == 503:
             for other in others:
-                if await self._probe(other) == 200:
+                if await self._probe(other, query) == 200:
                     if self.index != other:
                         log.warning("%s is not ready; moving to %s", self.urls[index], self.urls[other])
                     self.index = other
                     return True
         return False
 
-    async def _probe(self, index: int) -> int | None:
+    async def _probe(self, index: int, query: str = "") -> int | None:
         """Returns the status of /readyz, or None if the broker does not answer."""
-        request = self.http.build_request("HEAD", f"{self.urls[index]}/readyz", timeout=PROBE_S)
+        request = self.http.build_request("HEAD", f"{self.urls[index]}/readyz{query}", timeout=PROBE_S)
         try:
             with closing(Exchange(self.http, request)) as exchange:
                 await exchange.read()
         except HearsayError as error:
-            return error.status
+            is_older = error.status == 400 and query  # brokers up to 0.5.0 refuse for=jobs
+            return await self._probe(index) if is_older else error.status
         return 200
 
 

@@ -1,6 +1,7 @@
 """Takes the jobs of a work group, extends their leases while they run, and reports their results."""
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from typing import TypeAlias
 from urllib.parse import quote
@@ -11,6 +12,7 @@ from ._wire import Job, Line, encode_duration, encode_form
 
 TAKE_WAIT_S = 10
 LEASE_MS_MIN = 100
+SLOW_S = 1  # a result that takes this long may have met a slow disk
 STOP_S = 2  # the time that a cancelled worker has to settle its jobs
 
 Handler: TypeAlias = Callable[[Job], Awaitable[object]]
@@ -45,9 +47,12 @@ class Worker:
         while True:
             answer = await self._brokers.call(take)
             if not answer:
-                await self._brokers.leave_if_unready(self._brokers.index)
+                await self._leave_unfit_broker()
             for line in answer.get("messages", []):
                 await self._run_job(line)
+
+    async def _leave_unfit_broker(self) -> None:
+        await self._brokers.leave_if_unready(self._brokers.index, query="?for=jobs")
 
     async def _run_job(self, line: Line) -> None:
         def call(verb: str, **details: object) -> Call:
@@ -67,11 +72,14 @@ class Worker:
                 result = call("fail", reason=describe(error), final=int(isinstance(error, FinalFailure)))
             finally:
                 keeper.cancel()
+            settling_began = time.monotonic()
             await self._settle(job, result, self._brokers.timeout)
         except asyncio.CancelledError:
             job.lease_lost = True  # a blocking handler may still be running in its thread
             await self._settle(job, result, STOP_S)
             raise
+        if time.monotonic() - settling_began >= SLOW_S:
+            await self._leave_unfit_broker()
 
     async def _settle(self, job: Job, result: Call, timeout: float) -> None:
         try:

@@ -55,8 +55,8 @@ static struct {
     struct station       station[WORLD_BROKERS_MAX];
     struct errand        errand[ERRANDS_MAX];
     uint32_t             errand_count;
-    uint32_t             ill, well;  /* sets of brokers */
-    int64_t              changed_at; /* when `ill` last changed */
+    uint32_t             ill, well, wavering; /* sets of brokers */
+    int64_t              changed_at;          /* when `ill` last changed */
     uint32_t             checked_count[DUTY_END];
     const struct errand *missed[DUTY_END];
     web_handler         *other_handler;
@@ -235,7 +235,7 @@ begin_round(void *unused)
 static uint32_t
 find_ill_brokers(void)
 {
-    uint32_t ill = 0;
+    uint32_t ill = duties.wavering;
     for (uint32_t n = 0; n < incident_count(); n++) {
         const struct incident *i = incident_at(n);
         if (i->ended_ms < world_now_ms() - STEP_MS || i->kind == INCIDENT_RELOAD ||
@@ -304,6 +304,12 @@ void
 duties_set_bound(uint32_t ms)
 {
     duties.bound_ms = ms;
+}
+
+void
+duties_set_wavering(uint32_t brokers)
+{
+    duties.wavering = brokers;
 }
 
 uint32_t

@@ -32,6 +32,8 @@ void duties_configure(struct buf *sections);
 void troupe_duties(void);
 /* Replaces DUTIES_RESUME_MS, for a fault that the promise does not cover. */
 void duties_set_bound(uint32_t ms);
+/* Lets these brokers count as ill between their crashes or stalls, too.  It has a bit for each. */
+void duties_set_wavering(uint32_t brokers);
 /* Reports the first missed errand of each duty as a violation.  Returns how many errands had their
  * deadline while a broker was ill, for the duty with the fewest. */
 uint32_t duties_judge(void);

@@ -422,8 +422,8 @@ knows_all_sections(struct server *s)
         sections_are_loaded(s) && server_past(s).phase == PAST_NONE && server_leads(s);
     server_cluster(s, &view);
     for (uint32_t i = 0; i < view.member_count; i++)
-        is_complete &= (view.member[i].self || view.member[i].reachable) && view.member[i].able &&
-                       !view.member[i].away;
+        is_complete &= (view.member[i].self || view.member[i].reachable) &&
+                       cluster_member_is_serving(&view.member[i]) && !view.member[i].away;
     all->complete_since = is_complete ? mono_min(all->complete_since, server_now(s)) : MONO_NEVER;
     return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS;
 }

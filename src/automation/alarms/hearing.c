@@ -27,7 +27,7 @@ find_faults(const struct server *s, const struct cluster_view *view)
             continue;
         if (!m->self && (!m->reachable || m->heard_ms > NEWS_MS))
             faults |= UINT64_C(1) << 2 * i;
-        else if (m->self ? !view->disk_works : !m->able)
+        else if (m->self ? !view->disk_works : !cluster_member_is_serving(m))
             faults |= UINT64_C(2) << 2 * i;
     }
     return faults;

@@ -857,10 +857,11 @@ task_report(const struct section_task *t, struct connector_report *report)
     report->sent += t->sent_count;
     report->removed += t->removed_count;
     const char *obstacle = find_obstacle(t);
-    if (!obstacle && t->automaton->is_disk_full &&
-        !server_services(t->server)->can_store(t->server))
-        obstacle = BLINDNESS_FULL_DISK;
-    if (!obstacle && t->blindness.reason[0] != '\0')
+    /* While the disk merely hangs, the readings wait for it. */
+    bool loses_readings = !server_services(t->server)->can_store(t->server);
+    if (!obstacle && t->automaton->is_disk_full)
+        obstacle = loses_readings ? BLINDNESS_FULL_DISK : NULL;
+    else if (!obstacle && t->blindness.reason[0] != '\0')
         obstacle = t->blindness.reason;
     if (!obstacle)
         return;

@@ -165,8 +165,8 @@ check_members(struct troubles *t, const struct cluster_view *view)
                        name);
         else if (!m->self && !m->able)
             note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S, "The broker %s %s.", name,
-                       m->illness == ILLNESS_NO_STORE ? NO_STORE
-                                                      : "cannot serve: see 'hearsay status' there");
+                       m->illness != ILLNESS_NONE ? illness_text(m->illness)
+                                                  : "cannot serve: see 'hearsay status' there");
     }
 }
 
@@ -391,7 +391,7 @@ troubles_tick(struct server *s)
     else
         group_states_update(&t->group_states, s, reported);
     buf_fini(&lines);
-    if (view.ready.kind == READINESS_READY && !view.ready.is_relieved && !has_own_trouble(t))
+    if (readiness_passes(&view.ready, READY_FOR_HEARTBEAT) && !has_own_trouble(t))
         heartbeat_send_if_due(&t->heartbeat, s->loop, c->heartbeat_url);
 }
 
@@ -411,7 +411,8 @@ troubles_list_all(struct server *s, struct buf *lines)
             s->troubles ? find_fault(s->troubles, make_subject(BROKERS, name, "gone")) : NULL;
         bool is_in_handover = s->troubles && (!gone || gone->seen_s < gone->due_s);
         for (struct str line; text_next_line(&rest, &line);)
-            if (m->self || (m->reachable && m->able) || str_starts(line, str_of(own.text)) ||
+            if (m->self || (m->reachable && cluster_member_is_serving(m)) ||
+                str_starts(line, str_of(own.text)) ||
                 (is_in_handover && str_starts(line, STR(SECTIONS))))
                 buf_sayf(lines, "%.*s\n", STR_ARG(line));
     }
@@ -428,7 +429,7 @@ troubles_may_be_unlisted(struct server *s, struct str subject)
     for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
         name_member(m, name);
         if (str_eq(subject, str_of(make_subject(BROKERS, name, "disk").text)))
-            return !m->self && !(m->reachable && m->able);
+            return !m->self && !(m->reachable && cluster_member_is_serving(m));
     }
     return false;
 }

@@ -238,7 +238,6 @@ classify_answer(const struct hook_options *o, const struct http_client_answer *a
     return answer->status == 404 && hook_url_has_fixed_path(o->url) ? HOOK_MISSING : HOOK_FAILED;
 }
 
-/* The group keeps the pointer to a dead letter's reason, so each reason is a literal. */
 static const char *
 find_reason(int status)
 {
@@ -252,6 +251,18 @@ find_reason(int status)
         if (strtol(strrchr(reasons[i], ' '), NULL, 10) == status)
             return reasons[i];
     return status == 0 ? "the endpoint did not answer" : "the endpoint did not answer with 2xx";
+}
+
+/* The last failure has the endpoint's reason for dropping the points. */
+static void
+give_up_dropped(struct hook_sender *h, const struct request *r, int status)
+{
+    struct buf reason = {0};
+    buf_sayf(&reason, "%s: %s%c", find_reason(status), h->failures.last, '\0');
+    for (uint32_t i = 0; i < r->count; i++)
+        settle_job(h, r->job[i],
+                   (struct group_ending){GROUP_REJECTED, 0, (const char *)buf_str(&reason).p});
+    buf_fini(&reason);
 }
 
 static void
@@ -278,9 +289,7 @@ on_answer(void *ctx, const struct http_client_answer *answer)
                    (struct group_ending){GROUP_FAILED, UINT64_MAX, find_reason(answer->status)});
         break;
     case VERDICT_DEAD:
-        for (uint32_t i = 0; i < r->count; i++)
-            settle_job(h, r->job[i],
-                       (struct group_ending){GROUP_REJECTED, 0, find_reason(answer->status)});
+        give_up_dropped(h, r, answer->status);
         break;
     case VERDICT_KEEP:
         for (uint32_t i = 0; i < r->count; i++)

@@ -204,6 +204,7 @@ struct groups_view {
     struct token       token; /* the coordinator's token; epoch 0: there is no coordinator */
     uint32_t           count;
     const struct addr *at; /* the `count` reachable brokers, including this one */
+    uint32_t slow; /* a bit for each of them whose workers come last, because its disk is slow */
     /* Send a report even if no group exists.  The server sets this if groups_is_report_owed() is
      * true, and while there are delayed messages, which the coordinator publishes only when
      * groups_is_informed_leader() is true. */

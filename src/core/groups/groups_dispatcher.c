@@ -225,6 +225,7 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
         if (member == GROUP_MEMBERS_MAX)
             continue;
         gs->member[member].is_reachable = true;
+        gs->member[member].is_slow      = view->slow >> i & 1;
         reachable |= 1u << member;
     }
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
@@ -485,16 +486,22 @@ has_held_without_key(const struct group *g)
 }
 
 /* Returns the reachable member that can take the most messages, or GROUP_MEMBERS_MAX if none can
- * take any. */
+ * take any.  A job at a slow member takes several of its syncs, so such a member gets one only when
+ * the workers of the others have been busy or absent for SLOW_MEMBER_WAIT_MS. */
 static uint32_t
-pick_member(const struct groups *gs, const struct group *g)
+pick_member(const struct groups *gs, struct group *g)
 {
-    uint32_t best = GROUP_MEMBERS_MAX;
-    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+    enum { SLOW_MEMBER_WAIT_MS = 2000 };
+    uint32_t best = GROUP_MEMBERS_MAX, best_slow = GROUP_MEMBERS_MAX;
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
+        uint32_t *rival = gs->member[i].is_slow ? &best_slow : &best;
         if (gs->member[i].is_reachable && g->counts[i].capacity > 0 &&
-            (best == GROUP_MEMBERS_MAX || g->counts[i].capacity > g->counts[best].capacity))
-            best = i;
-    return best;
+            (*rival == GROUP_MEMBERS_MAX || g->counts[i].capacity > g->counts[*rival].capacity))
+            *rival = i;
+    }
+    if (best != GROUP_MEMBERS_MAX)
+        g->slow_members_wait_until = mono_after(gs->now, SLOW_MEMBER_WAIT_MS);
+    return mono_reached(gs->now, g->slow_members_wait_until) ? best_slow : best;
 }
 
 /* A hook's endpoint may keep the last value that it gets.  So the broker that takes a hook over

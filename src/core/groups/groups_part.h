@@ -252,6 +252,7 @@ struct group {
         uint64_t    count;
     } state[ITEM_STATE_COUNT];
     struct group_member_counts counts[GROUP_MEMBERS_MAX];
+    struct mono                slow_members_wait_until; /* see pick_member() */
     bool has_returned; /* a message that was held has joined the end of the ready ones */
     /* Messages that group_add_backlog() has counted, minus those passed to group_on_message().  It
      * is negative while the reader that counts is behind the other reader. */
@@ -279,7 +280,7 @@ struct group_tombstone {
 struct group_member {
     struct addr addr; /* family 0: this slot is free */
     uint64_t    nonce;
-    bool        is_reachable, has_reported;
+    bool        is_reachable, has_reported, is_slow;
     struct mono lost_at;
     struct mono awaited_since; /* when the wait for its first report or next confirmation began */
     /* Numbers of the last grant sent to it, and the last that it confirmed. */

@@ -121,11 +121,6 @@ log_change(struct report_member *it, const struct report_view *v, struct mono no
 static void
 log_health(struct report_member *it, const struct report_view *v, uint32_t slot, struct mono now)
 {
-    static const char *const text[] = {
-        [ILLNESS_NONE]     = "is healthy again",
-        [ILLNESS_NO_STORE] = "cannot store: its disk is full, fails or hangs",
-        [ILLNESS_BEHIND]   = "is behind: check its network and its disk",
-    };
     char name[NAME_BYTES];
     bool is_ill = v->illness[slot] != ILLNESS_NONE;
     if (is_ill ? !mono_reached(now, it->next_illness_at)
@@ -135,7 +130,7 @@ log_health(struct report_member *it, const struct report_view *v, uint32_t slot,
         it->next_illness_at = mono_after(now, REPORT_SETTLE_MAX_MS);
     it->illness = v->illness[slot];
     format_member_name(v->roster, &it->addr, name);
-    tracef(TRACE_INFO, "member %s %s", name, text[it->illness]);
+    tracef(TRACE_INFO, "member %s %s", name, illness_text(it->illness));
 }
 
 static void

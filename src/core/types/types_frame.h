@@ -39,6 +39,7 @@ enum frame_kind {
     FRAME_GROUP,
     FRAME_CLOCKS,
     FRAME_AGES,
+    FRAME_HEALTH,
     FRAME_KIND_END
 };
 
@@ -196,6 +197,12 @@ struct frame_latest {
     void       *blob;   /* to be sent: keeps a long body */
     struct buf *memory; /* it came: NULL, or where a long body lies, to be taken over */
 };
+/* A zeroed struct is what a peer is assumed to say until it sends the frame. */
+struct frame_health {
+    uint32_t sync_ms;        /* how long its syncs have taken lately; 0: not long */
+    bool     is_slow;        /* it has ILLNESS_SLOW */
+    bool     keeps_stalling; /* whether or not it has given way for that */
+};
 struct frame_ping {
     uint64_t     id;
     bool         reply;
@@ -316,6 +323,7 @@ struct frame {
         struct frame_credit   credit;
         struct frame_clocks   clocks;
         struct frame_ages     ages;
+        struct frame_health   health;
         struct frame_gap      gap;
         struct frame_latest   latest;
         struct frame_ping     ping;

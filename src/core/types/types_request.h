@@ -65,7 +65,9 @@ enum readiness_kind {
     READINESS_ENGINE,   /* the external servers that store its messages cannot be used */
     READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
     READINESS_STREAMS,  /* it needs a new stream to publish, and may not begin one */
+    READINESS_BEHIND,   /* it serves its clients, but an able member has messages much sooner */
 };
+/* core/members/health.h decides these answers. */
 struct readiness {
     enum readiness_kind kind;
     /* Number of announced messages that the broker still needs in order to catch up.  It is 0 once
@@ -86,16 +88,58 @@ struct readiness {
     /* This broker is ill, and a healthy peer takes over.  The peer gets this broker's jobs, its
      * part of shared subscriptions, and the wills that cannot be stored here. */
     bool is_relieved;
+    bool is_slow; /* it has left the office to a member whose disk is much faster */
     /* This broker or the coordinator is behind, so this broker's workers get their jobs late. */
     bool are_jobs_late;
 };
+
+/* The questions of /readyz, in its three forms, and of the heartbeat. */
+enum readiness_check {
+    READY_FOR_CLIENTS,
+    READY_FOR_PUBLISHES,
+    READY_FOR_JOBS,
+    READY_FOR_HEARTBEAT
+};
+
+static inline bool
+readiness_passes(const struct readiness *r, enum readiness_check check)
+{
+    bool is_ready = r->kind == READINESS_READY;
+    switch (check) {
+    case READY_FOR_CLIENTS:
+        break;
+    case READY_FOR_PUBLISHES:
+        return r->accepts_publishes && r->kind != READINESS_BEHIND;
+    case READY_FOR_JOBS:
+        return is_ready && r->accepts_publishes && !r->is_relieved && !r->is_slow;
+    case READY_FOR_HEARTBEAT:
+        return is_ready && !r->is_relieved && !r->disk_hangs;
+    }
+    return is_ready;
+}
 
 /* An illness keeps a running broker from doing its part of the cluster's work. */
 enum illness {
     ILLNESS_NONE,
     ILLNESS_NO_STORE, /* its disk is full, fails or hangs */
     ILLNESS_BEHIND,   /* see core/members/lag.h */
+    ILLNESS_SLOW,     /* it has given way, because its syncs are slow */
+    ILLNESS_STALLING, /* it has given way, because its process keeps standing still */
 };
+
+/* Returns what follows the member's name in a sentence for operators. */
+static inline const char *
+illness_text(enum illness illness)
+{
+    static const char *const text[] = {
+        [ILLNESS_NONE]     = "is healthy again",
+        [ILLNESS_NO_STORE] = "cannot store: its disk is full, fails or hangs",
+        [ILLNESS_BEHIND]   = "is behind: check its network and its disk",
+        [ILLNESS_SLOW]     = "is slow: its disk needs a second or more for a sync",
+        [ILLNESS_STALLING] = "keeps stalling: check the load and the memory of its machine",
+    };
+    return text[illness];
+}
 
 /* The best of the reachable members, as a place for the publishes that this broker cannot store. */
 enum standby {

@@ -172,7 +172,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     render(out, STR(",\"self\":{"));
     identity(out, &facts->self, facts->host, v.self->nonce);
     render(out, STR("}"));
-    flag(out, "ready", v.ready.kind == READINESS_READY);
+    flag(out, "ready", v.ready.kind == READINESS_READY || v.ready.kind == READINESS_BEHIND);
     render_count(out, "missing", v.ready.missing);
     render_string(out, "disk",
                   str_of(v.ready.disk_hangs ? "hanging"
@@ -277,7 +277,15 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
         return server_facts(s)->engine.unavailable;
     case READINESS_NEWCOMER:
         return ACCESS_NEWCOMER_TEXT;
-    case READINESS_READY:
+    case READINESS_BEHIND:
+        return "this broker is far behind a healthy one: use that broker, and check the network "
+               "and "
+               "the disk of this one";
+    case READINESS_READY: /* only for jobs */
+        return r->is_slow ? "the disk of this broker is slow, so jobs run faster at another one: "
+                            "check the disk"
+                          : "this broker keeps stalling, and leaves its jobs to another one: check "
+                            "the load of its machine";
     case READINESS_STOPPING:
         break;
     }
@@ -285,8 +293,10 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
 }
 
 static const struct http_param ready_rows[] = {
-    HTTP_PARAM("for", CHOICE, "ask only whether the broker accepts publishes",
-               .schema = "'publishes'", .wrong = "write for=publishes, or leave it out"),
+    HTTP_PARAM("for", CHOICE,
+               "ask only whether the broker accepts publishes, or whether workers should use it",
+               .schema = "'publishes'|'jobs'",
+               .wrong  = "write for=publishes or for=jobs, or leave it out"),
 };
 const struct http_params http_readyz_params = {HTTP_ROWS(ready_rows)};
 
@@ -302,17 +312,20 @@ http_readyz(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct http_arguments a;
     if (!http_params_read(c, ask, &http_readyz_params, &a))
         return ERR_OK;
-    bool is_for_publishes = a.value[0].text.p;
-    /* These kinds do not say why publishes are refused. */
-    if (is_for_publishes && (r.kind == READINESS_READY || r.kind == READINESS_SEEKING ||
-                             r.kind == READINESS_CATCHING_UP))
-        r.kind = r.stream_problem ? READINESS_STREAMS : READINESS_FULL;
-    if (is_for_publishes ? r.accepts_publishes : r.kind == READINESS_READY) {
+    const enum readiness_check check = !a.value[0].text.p                     ? READY_FOR_CLIENTS
+                                       : str_eq(a.value[0].text, STR("jobs")) ? READY_FOR_JOBS
+                                                                              : READY_FOR_PUBLISHES;
+    if (readiness_passes(&r, check)) {
         http_reply(
             c, h,
             &(struct http_said){.status = 200, .type = STR("text/plain"), .body = STR("ready\n")});
         return ERR_OK;
     }
+    /* These kinds do not say why publishes are refused. */
+    bool is_starting = r.kind == READINESS_SEEKING || r.kind == READINESS_CATCHING_UP;
+    if (!r.accepts_publishes &&
+        (r.kind == READINESS_READY || (is_starting && check == READY_FOR_PUBLISHES)))
+        r.kind = r.stream_problem ? READINESS_STREAMS : READINESS_FULL;
     p.detail = detail_of(s, &r, text, sizeof text);
     if (r.kind == READINESS_FULL || r.kind == READINESS_DISK)
         p.code = "disk_full";

@@ -167,7 +167,8 @@ mqtt_cluster_contact(struct server *server)
     server_cluster(server, &view);
     for (uint32_t i = 0; i < view.member_count; i++) {
         const struct cluster_member *member = &view.member[i];
-        if (!member->able || (!member->self && (!member->reachable || member->heard_ms > HEARD_MS)))
+        if (!cluster_member_is_serving(member) ||
+            (!member->self && (!member->reachable || member->heard_ms > HEARD_MS)))
             return CONTACT_PARTIAL;
     }
     return view.lack > 0 ? CONTACT_LAGGING : CONTACT_CURRENT;

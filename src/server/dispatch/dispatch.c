@@ -677,6 +677,7 @@ dispatch_turn(struct server *s)
                                   .token             = cluster.token,
                                   .count             = cluster.count,
                                   .at                = cluster.reachable,
+                                  .slow              = cluster.slow,
                                   .has_older         = !server_may_limit_workers(s),
                                   .is_full           = !can_store(s)};
     if (!server_may_group(s))

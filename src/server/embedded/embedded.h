@@ -14,6 +14,7 @@
 #include "server/core_access.h"
 #include "server/embedded/deleting.h"
 #include "server/embedded/disk_watch.h"
+#include "server/embedded/sync_watch.h"
 #include "server/embedded/lost_records.h"
 #include "server/embedded/quiet_time.h"
 #include "server/server_private.h"
@@ -98,6 +99,7 @@ struct embedded {
     struct loop_timer release;
 
     struct disk_watch disk_watch;
+    struct sync_watch sync_watch;
     uint64_t          jobs_done; /* by the store's thread */
 
     struct loop_timer tend; /* fires each TEND_MS */
@@ -249,8 +251,8 @@ void server_on_erase(void *ctx);
 void server_looked(struct server *s, const struct store_disk *disk);
 /* Tells core the last such report, and whether the disk hangs. */
 void server_tell_room(struct server *s);
-/* Decides each second whether the broker gives way because its disk hangs (disk_watch.h). */
-void server_review_hang(struct server *s);
+/* Finds out each second whether the disk is slow (sync_watch.h), or hangs (disk_watch.h). */
+void server_review_disk(struct server *s);
 /* Makes the checks that follow each housekeeping and each successful reload of the options.  Call
  * it only with the embedded engine, and not from an effect, because it may pass facts to core:
  * FACT_STOP, for example, when it stops the server.  It does five things:

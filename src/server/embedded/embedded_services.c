@@ -77,9 +77,16 @@ get_coordination(const struct server *s, struct coordination *out)
     out->is_confirmed          = bully_is_leading(broker_bully(b));
     out->is_alone              = roster_members(r) == 1u << ROSTER_SELF;
     out->count                 = 0;
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
-        if (near >> i & 1 && roster_member(r, (uint8_t)i))
-            out->reachable[out->count++] = roster_member(r, (uint8_t)i)->addr;
+    /* A new broker holds its first election after 3 s.  Without peers, the result is known. */
+    if (out->is_alone && out->token.epoch == 0)
+        out->token = (struct token){1, roster_member(r, ROSTER_SELF)->addr, server_nonce(s)};
+    out->slow = 0;
+    for (uint8_t i = 0; i < MEMBERS_MAX; i++) {
+        if (!(near >> i & 1) || !roster_member(r, i))
+            continue;
+        out->slow |= (uint32_t)(broker_illness(b, i) == ILLNESS_SLOW) << out->count;
+        out->reachable[out->count++] = roster_member(r, i)->addr;
+    }
 }
 
 static bool

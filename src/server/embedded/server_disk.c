@@ -20,14 +20,17 @@ server_tell_room(struct server *s)
     s->facts.engine.unavailable    = s->facts.engine.full =
         watch->gives_way ? "the disk of this broker hangs: use another broker, or check the disk"
                             : NULL;
-    server_step(
-        s, &(struct fact){.kind = FACT_ROOM,
-                          .room = {disk->has_room && !watch->gives_way, (size_t)disk->too_large,
-                                   disk->is_scarce, disk_watch_sees_hang(watch)}});
+    server_step(s, &(struct fact){.kind = FACT_ROOM,
+                                  .room = {.enough         = disk->has_room && !watch->gives_way,
+                                           .too_large      = (size_t)disk->too_large,
+                                           .is_scarce      = disk->is_scarce,
+                                           .hangs          = disk_watch_sees_hang(watch),
+                                           .has_slow_syncs = s->embedded->sync_watch.is_slow,
+                                           .sync_ms        = s->embedded->sync_watch.told_ms}});
 }
 
 void
-server_review_hang(struct server *s)
+server_review_disk(struct server *s)
 {
     struct disk_watch   *watch    = &s->embedded->disk_watch;
     const struct broker *b        = server_broker(s);
@@ -35,7 +38,9 @@ server_review_hang(struct server *s)
     const bool           gave_way = watch->gives_way;
     disk_watch_choose(watch, hangs ? broker_standby(b, server_now(s)) : STANDBY_NONE,
                       s->config->disk_timeout);
-    if (watch->gives_way != gave_way || hangs != broker_readiness(b, server_now(s)).disk_hangs)
+    const struct store_writes writes = store_writes(s->embedded->store);
+    if (sync_watch_on_second(&s->embedded->sync_watch, writes.wal_syncs, writes.wal_sync_ms) ||
+        watch->gives_way != gave_way || hangs != broker_readiness(b, server_now(s)).disk_hangs)
         server_tell_room(s);
     if (hangs && server_readiness(s).is_relieved)
         order_close_waiting(s);

@@ -374,7 +374,7 @@ server_on_tend(void *ctx)
     disk_watch_note_read(&s->embedded->disk_watch, server_oldest_read());
     if (disk_watch_on_second(&s->embedded->disk_watch, progress, s->config->disk_timeout))
         submit_tick(s);
-    server_review_hang(s);
+    server_review_disk(s);
     server_tick_tls(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);

@@ -1,5 +1,6 @@
 #include "store/wal/store_sync.h"
 
+#include "io/clock.h"
 #include "store/store_private.h"
 
 #include <errno.h>
@@ -58,9 +59,12 @@ watched_sync(sqlite3_file *file, int flags)
 static void
 sync_or_exit(struct wal_sync *w)
 {
-    errno = 0;
+    const struct mono began = mono_now();
+    errno                   = 0;
     if (watched_sync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         sql_exit_after_failed_sync(errno);
+    w->timed_ms += mono_since(mono_now(), began);
+    w->timed_count++;
     ++*w->count;
 }
 

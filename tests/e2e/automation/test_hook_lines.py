@@ -53,6 +53,7 @@ def test_a_partial_write_is_final_and_shows_its_reason(cluster, status):
     assert report["last_error"] == "partial write: unable to parse '...': bad \"x\" dropped=1"
     [letter] = wait_for(lambda: broker.read_all("$dead/%23"), what="the dead letter")
     assert (letter["topic"], letter["body"]) == ("$dead/hook.h/t/a", "1")
+    assert letter["meta"]["dead-reason"] == f"the endpoint answered {status}: {report['last_error']}"
 
 
 @pytest.mark.long

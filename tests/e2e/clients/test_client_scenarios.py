@@ -20,6 +20,7 @@ from support.browser import Browser
 from support.certificates import make_cert
 from support.cluster import free_ports, hearsay, pause, wait_for
 from support.cursors import Cursor, strange
+from support.disk import Shim
 from support.mixed_cluster import RELEASE_0_4
 from support.releases import build
 from support.remote_clients import FORMS, RemoteClient, Server, Thrown
@@ -425,6 +426,29 @@ def test_a_watch_across_a_partition(cluster, connect):
     for c in connect(right):
         messages = c.follow("config/limit", cursor="earliest").wait_items(3)
         assert [message["body"] for message in messages if message["outranked"]] == [b"loser"]
+
+
+@pytest.mark.long
+def test_workers_leave_a_slow_disk(cluster, connect):
+    # Broken if a worker that keeps getting jobs stays at a broker where each result takes seconds.
+    shim = Shim(cluster.folder)
+    cluster.closers.append(shim.work)
+    fast, slow = cluster.make(2, start=False)
+    slow.env = shim.env()
+    slow.start(ready=False)
+    fast.start()
+    slow.wait_ready()
+    cluster.wait_coordinator(slow)
+    worked = collections.Counter()
+    for c in connect(slow, fast):
+        c.work(c.form, lambda job, form=c.form: worked.update([form]), topic="t", start="earliest")
+    fast.publish("t", "first")
+    wait_for(lambda: len(worked) == len(FORMS), 60, "the first jobs")
+    shim.fail("fsync-crawls")
+    fast.http("POST", "/topics/t", "job\n" * 100, {"Content-Type": "application/x-ndjson"})
+    wait_for(lambda: min(worked.values()) > 100, 120, "jobs that would take 500 s at the slow broker")
+    statuses = [slow.http("GET", f"/readyz{query}").status for query in ("", "?for=publishes", "?for=jobs")]
+    assert statuses == [200, 200, 503] and "is slow: its disk" in fast.cli("status").stdout
 
 
 @pytest.mark.long

@@ -172,6 +172,7 @@ SCENARIO(a_lone_broker_tells_the_phone_of_its_hanging_disk)
     sends(sensor, "PUBLISH topic=t payload=2");
     world_run_for(UINT64_C(2) * MINUTE_MS);
     expect_text(posted_states, "+");
+    expect_that(!strstr(body_of(http_begin(A, "GET /cluster", "")), "readings are lost"));
 
     disk_set_hanging(A, false);
     world_run_for(MINUTE_MS);

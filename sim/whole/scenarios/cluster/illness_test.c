@@ -6,7 +6,7 @@
 #include "sim/whole/plan.h"
 #include "sim/whole/scenarios/kit.h"
 
-enum illness { DEAD, STALLED, BEHIND, FULL, READ_ONLY, HANGING };
+enum illness { DEAD, STALLED, BEHIND, FULL, READ_ONLY, HANGING, SLOW, VERY_SLOW };
 
 enum {
     ILLNESS_MS         = 2 * DUTIES_RESUME_MS,
@@ -64,6 +64,10 @@ make_ill(uint32_t broker, enum illness illness)
     case HANGING:
         disk_set_hanging(broker, true);
         break;
+    case SLOW:
+    case VERY_SLOW:
+        disk_set_slow(broker, illness == SLOW ? 1000 : 9000, 0);
+        break;
     }
 }
 
@@ -75,6 +79,7 @@ cure_all(void)
         disk_set_full(broker, false);
         disk_set_failing(broker, 0);
         disk_set_hanging(broker, false);
+        disk_set_slow(broker, 0, 0);
         machine_resume(broker);
         if (machine_state(broker) == MACHINE_DOWN)
             machine_start(broker);
@@ -124,6 +129,8 @@ ILLNESS_SCENARIOS(is_far_behind, BEHIND)
 ILLNESS_SCENARIOS(has_a_full_disk, FULL)
 ILLNESS_SCENARIOS(has_a_read_only_disk, READ_ONLY)
 ILLNESS_SCENARIOS(has_a_hanging_disk, HANGING)
+ILLNESS_SCENARIOS(has_syncs_of_1_s, SLOW)
+ILLNESS_SCENARIOS(has_syncs_of_9_s, VERY_SLOW)
 
 SCENARIO(work_goes_on_if_one_broker_hangs_and_the_coordinator_is_far_behind)
 {
@@ -162,34 +169,178 @@ SCENARIO(leases_end_on_time_at_a_broker_that_is_behind)
     expect_text(member_of(take, "messages.1.body"), "");
 }
 
-/* A broker that is merely slow keeps its work, also during a checkpoint.  An errand needs two
- * commits, each of which may wait for another one, and a checkpoint adds three syncs.  So it takes
- * a little more than seven. */
-static void
-expect_slow_syncs_to_change_nothing(uint32_t slow)
+/* ---- slow disks ---- */
+
+static const char *
+health_of_peer(uint32_t broker)
 {
+    return member_of(http_begin(broker, "GET /cluster", ""), "members.1.health");
+}
+
+/* The shared address stays at a broker that is merely slow, also during a checkpoint. */
+static void
+expect_slow_broker_to_stay_ready(uint32_t slow)
+{
+    const uint32_t fast = slow == A ? B : A;
     start_with_duties(2);
-    const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
     disk_set_slow(slow, 5000, 0);
-    duties_set_bound(8 * 5000);
     for (uint32_t second = 0; second < 120; second++) {
         world_run_for(1000);
         hang_up(expect_http(200, slow, "GET /readyz", ""));
-        expect_that(machine_is_coordinator(B) && !machine_is_coordinator(A));
+        hang_up(expect_http(200, slow, "GET /readyz?for=publishes", ""));
+        hang_up(expect_http(200, fast, "GET /readyz?for=jobs", ""));
+        expect_that(second < 20 || (machine_is_coordinator(fast) && !machine_is_coordinator(slow)));
     }
+    expect_http(503, slow, "GET /readyz?for=jobs", "");
     expect_http(201, slow, "POST /topics/t", "1");
-    expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
+    expect_text(health_of_peer(fast), "slow");
     expect_that(duties_judge() >= 8);
 }
 
-SCENARIO(syncs_of_5_s_at_the_coordinator_change_nothing)
+SCENARIO(a_coordinator_with_syncs_of_5_s_stays_ready)
 {
-    expect_slow_syncs_to_change_nothing(B);
+    expect_slow_broker_to_stay_ready(B);
 }
 
-SCENARIO(syncs_of_5_s_at_the_other_broker_change_nothing)
+SCENARIO(another_broker_with_syncs_of_5_s_stays_ready)
 {
-    expect_slow_syncs_to_change_nothing(A);
+    expect_slow_broker_to_stay_ready(A);
+}
+
+SCENARIO(two_slow_brokers_leave_the_office_where_it_is)
+{
+    static const uint32_t syncs_ms[][2] = {{1000, 1000}, {1100, 2500}, {5000, 5000}, {9000, 9000}};
+    start_with_duties(2);
+    duties_set_bound(10 * 60000); /* neither broker is well */
+    const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
+    for (size_t i = 0; i < sizeof syncs_ms / sizeof *syncs_ms; i++) {
+        disk_set_slow(A, syncs_ms[i][A], 0);
+        disk_set_slow(B, syncs_ms[i][B], 0);
+        for (uint32_t second = 0; second < 90; second++) {
+            http_begin(second % 2 ? A : B, "POST /topics/t", "1");
+            world_run_for(1000);
+        }
+        expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
+        expect_http(200, B, "GET /readyz?for=jobs", "");
+    }
+}
+
+SCENARIO(one_long_sync_moves_nothing)
+{
+    start_with_duties(2);
+    const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
+    disk_set_hanging(B, true);
+    world_run_for(9000);
+    disk_set_hanging(B, false);
+    world_run_for(30000);
+    expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
+}
+
+/* Such a worker may be at the shared address, and know no other broker. */
+SCENARIO(the_only_worker_still_gets_jobs_at_a_slow_broker)
+{
+    start_with_duties(2);
+    expect_http(200, A, "POST /groups/g?topic=job", "");
+    make_ill(B, SLOW);
+    expect_within(DUTIES_RESUME_MS, machine_is_coordinator(A));
+    struct request *at_slow = http_begin(B, "POST /groups/g/take?wait=60", "");
+    struct request *at_fast = http_begin(A, "POST /groups/g/take?wait=60", "");
+    world_run_for(1000);
+    expect_http(201, A, "POST /topics/job", "first");
+    expect_text(member_of(at_fast, "messages.0.body"), "first");
+    expect_http(201, A, "POST /topics/job", "second");
+    expect_text(member_of(at_slow, "messages.0.body"), "second");
+}
+
+/* ---- a broker that is behind ---- */
+
+SCENARIO(a_broker_behind_an_able_one_is_not_ready_but_serves_its_clients)
+{
+    start_with_duties(2);
+    make_ill(A, BEHIND);
+    world_run_for(20000);
+    expect_http(503, A, "GET /readyz", "");
+    expect_http(503, A, "GET /readyz?for=publishes", "");
+    expect_http(503, A, "GET /readyz?for=jobs", "");
+    expect_number(read_metric(A, "ready"), 0);
+    expect_http(200, B, "GET /readyz", "");
+    publishes(connects(A, "client=sensor clean=1"), "topic=t payload=1 qos=1");
+    expect_http(201, A, "POST /topics/t", "2");
+
+    make_ill(B, DEAD);
+    world_run_for(15000);
+    expect_http(200, A, "GET /readyz", "");
+}
+
+/* ---- brokers that keep crashing or stalling ---- */
+
+/* The device loses its connection in the first round, and its will is due at the healthy broker. */
+static void
+expect_work_beside_wavering(uint32_t ill, bool crashes, uint32_t down_ms, uint32_t up_ms)
+{
+    const uint32_t well = ill == A ? B : A;
+    start_with_duties(2);
+    struct actor *device =
+        connects(ill, "client=d clean=1 will_topic=gone will_payload=d will_qos=1");
+    world_run_for(2000);
+    duties_set_wavering(1u << ill);
+    const uint64_t began_ms = world_now_ms();
+    while (world_now_ms() < began_ms + ILLNESS_MS + DUTIES_RESUME_MS) {
+        (crashes ? machine_kill : machine_pause)(ill);
+        if (world_now_ms() == began_ms)
+            closes(device);
+        world_run_for(down_ms);
+        (crashes ? machine_start : machine_resume)(ill);
+        world_run_for(up_ms);
+        if (world_now_ms() + down_ms + up_ms > began_ms + DUTIES_RESUME_MS)
+            expect_text(stored(well, "gone"), "d");
+    }
+    expect_that(duties_judge() >= 8);
+    expect_that(crashes || machine_is_coordinator(well));
+    duties_set_wavering(0);
+    world_run_for(RETURN_MS);
+    expect_number(coordinator_at(A), B);
+    expect_text(stored(well, "gone"), "d");
+    duties_judge();
+}
+
+#define WAVERING_SCENARIOS(name, crashes, down_ms, up_ms)                                          \
+    SCENARIO(work_goes_on_if_the_coordinator_##name)                                               \
+    {                                                                                              \
+        expect_work_beside_wavering(B, crashes, down_ms, up_ms);                                   \
+    }                                                                                              \
+    SCENARIO(work_goes_on_if_the_other_broker_##name)                                              \
+    {                                                                                              \
+        expect_work_beside_wavering(A, crashes, down_ms, up_ms);                                   \
+    }
+
+WAVERING_SCENARIOS(crashes_after_1_s, true, 500, 1000)
+WAVERING_SCENARIOS(crashes_after_2_s, true, 1000, 2500)
+WAVERING_SCENARIOS(crashes_after_4_s, true, 100, 4300)
+WAVERING_SCENARIOS(crashes_after_8_s, true, 1000, 8000)
+WAVERING_SCENARIOS(crashes_and_stays_down_for_5_s, true, 5000, 2000)
+WAVERING_SCENARIOS(stalls_for_7_s_of_8, false, 7000, 1000)
+WAVERING_SCENARIOS(stalls_for_2_s_of_3, false, 2400, 600)
+WAVERING_SCENARIOS(stalls_for_6_s_of_10, false, 6000, 4000)
+
+/* ---- a new broker ---- */
+
+SCENARIO(a_new_broker_without_peers_hands_out_a_job_at_once)
+{
+    open_cluster(1, false);
+    start_broker(A);
+    const uint64_t began_ms = world_now_ms();
+    expect_http(200, A, "POST /groups/g?topic=job", "");
+    expect_http(201, A, "POST /topics/job", "first");
+    struct request *take = http_begin(A, "POST /groups/g/take", "");
+    const char     *id   = member_of(take, "messages.0.id");
+    expect_that(world_now_ms() - began_ms < 500);
+
+    struct request *second = http_begin(A, "POST /groups/g/take", "");
+    expect_within(PATIENCE_MS, machine_is_coordinator(A));
+    world_run_for(2000);
+    expect_that(!is_answered(second));
+    expect_http(200, A, text_of("POST /groups/g/done?id=%s", id), "");
 }
 
 /* ---- clients that come and go during the illness ---- */
@@ -431,6 +582,10 @@ SCENARIO(a_broker_gives_way_only_while_another_one_can_store)
     expect_that(!is_answered(early));
 
     start_broker(B);
+    for (uint32_t i = 0; i < 25; i++) { /* B has started, but is not able yet */
+        hang_up(expect_http(503, A, "GET /readyz", ""));
+        world_run_for(100);
+    }
     expect_number(status_of(early), 0);
     expect_http(507, A, "POST /topics/t", "refused");
     expect_http(503, A, "GET /readyz", "");

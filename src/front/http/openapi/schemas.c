@@ -386,7 +386,7 @@ static const struct api_field member[] = {
     {"links", "string[]", "the members with which it is linked"},
     {"lag", "integer|null", "how many messages it is not known to have"},
     {"heard_ms", "integer|null", "the age of the latest information about it"},
-    {"health", "'ok'|'cannot store'|'behind'|'not ready'|'unreachable'", ""},
+    {"health", "'ok'|'cannot store'|'behind'|'slow'|'stalling'|'not ready'|'unreachable'", ""},
     {0},
 };
 

@@ -118,7 +118,7 @@ mqtt_session_run_timers(struct mqtt_session *s)
         /* No other broker has resolved the will of a client that connected after the start. */
         bool is_current = mqtt_wills_are_current(mqtt) ||
                           (!s->will->is_restored && mqtt_session_may_send_will(s));
-        is_current &= !mqtt_has_stalled(mqtt);
+        is_current &= !mqtt_wills_wait_after_stall(mqtt);
         is_current &= !s->claim || s->claim->is_confirmed;
         if (!is_current || !mqtt_session_send_will(s)) {
             bool     is_full = s->claim && mqtt->claims->store->is_full(s->server);

@@ -108,9 +108,12 @@ claims_on_progress(struct mqtt_share *s)
 bool
 claims_are_left_to_peer(const struct mqtt_share *s)
 {
-    for (uint32_t i = 0; i < peers_of(s)->count; i++)
-        if (peers_of(s)->at[i].is_able && claim_of(s, i).members > 0)
-            return server_readiness(s->server).is_relieved;
+    for (uint32_t i = 0; i < peers_of(s)->count; i++) {
+        if (!peers_of(s)->at[i].is_able || claim_of(s, i).members == 0)
+            continue;
+        const struct readiness ready = server_readiness(s->server);
+        return ready.is_relieved || ready.is_slow;
+    }
     return false;
 }
 

@@ -682,7 +682,7 @@ repair_due(void *ctx)
     LIST_EACH(at, &mqtt->states->due)
     {
         struct device_state *d = LIST_OF(at, struct device_state, in_due);
-        if (!mqtt_wills_are_current(mqtt) || mqtt_has_stalled(mqtt) ||
+        if (!mqtt_wills_are_current(mqtt) || mqtt_wills_wait_after_stall(mqtt) ||
             server_own_publishes(mqtt->server).taken >= limit)
             break;
         if (d->word && is_word_owed(d->word))

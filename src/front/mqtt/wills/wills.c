@@ -531,6 +531,23 @@ is_due(struct mqtt_server *mqtt, const struct record *r, uint32_t delay_s)
     return false;
 }
 
+/* Returns true if the will's process has been gone for MQTT_RETURN_MS plus the will's delay, and
+ * its broker keeps crashing.  Each broker measures that time, because the office may move. */
+static bool
+is_left_by_crash_loop(struct mqtt_server *mqtt, const struct record *r)
+{
+    struct restarts   *restarts = &mqtt->wills->restarts;
+    const struct mono  now      = server_now(mqtt->server);
+    const uint64_t     present  = server_process_at(mqtt->server, read_home(r));
+    struct parsed_will f        = {0};
+    bool               is_left  = restarts_is_in_loop(restarts, present, now) && read_will(r, &f) &&
+                   f.nonce != 0 && f.nonce != present &&
+                   restarts_note_will(restarts, f.nonce, now) >=
+                       MQTT_RETURN_MS + f.will.delay_s * (uint64_t)MS_PER_S;
+    mem_free(f.room);
+    return is_left;
+}
+
 /* After a stall, the other brokers only seem to be lost.  While the log takes no deletions, each
  * scan would schedule the same ones again. */
 static bool
@@ -552,11 +569,13 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
         const struct record *r      = &records->row[i];
         bool                 is_own = mqtt_server_is_own_will(mqtt, r);
         struct parsed_will   f      = {0};
+        bool is_left = !is_own && mqtt->wills->has_crash_loop && is_left_by_crash_loop(mqtt, r);
         if (is_own ? is_held_here(mqtt, r)
-                   : !leads || !server_is_lost(mqtt->server, read_home(r), MQTT_RETURN_MS))
+                   : !leads ||
+                         !(is_left || server_is_lost(mqtt->server, read_home(r), MQTT_RETURN_MS)))
             continue;
         bool is_resolved = !read_unresolved_will(mqtt, r, &f) || is_handled_here(mqtt, r);
-        if (is_resolved || is_due(mqtt, r, f.will.delay_s)) {
+        if (is_resolved || is_left || is_due(mqtt, r, f.will.delay_s)) {
             left--;
             if (is_resolved || is_superseded(mqtt, records, i, &f.will))
                 delete_record(mqtt, r, false);
@@ -621,6 +640,14 @@ start_scan(struct mqtt_server *mqtt)
     server_read_records(mqtt->server, STR(MQTT_WILLS), on_scan, mqtt);
 }
 
+/* The coordinator has sent all wills during a stall that was much longer than MQTT_RETURN_MS. */
+bool
+mqtt_wills_wait_after_stall(const struct mqtt_server *mqtt)
+{
+    return mqtt_has_stalled(mqtt) &&
+           !server_keeps_stalling(mqtt->server, MQTT_RETURN_MS + 2 * MS_PER_S);
+}
+
 /* ---- ticks, the start and the stop ---- */
 
 /* The cluster has got a second broker, which could send wills, so all wills need records now. */
@@ -651,7 +678,14 @@ watch_cluster(struct mqtt_server *mqtt)
     if ((w->had_unreachable && !has_unreachable) || (leads && !w->led) ||
         lost_publish != w->lost_publish)
         w->verify_s = VERIFY_S;
-    if (has_lost != w->had_lost || leads != w->led)
+    if (w->had_others) {
+        struct cluster_view view;
+        server_cluster(mqtt->server, &view);
+        w->has_crash_loop = restarts_review(&w->restarts, &view, server_now(mqtt->server));
+    } else {
+        w->has_crash_loop = false;
+    }
+    if (has_lost != w->had_lost || leads != w->led || w->has_crash_loop)
         w->scan_wait_s = 0;
     w->had_lost        = has_lost;
     w->had_unreachable = has_unreachable;
@@ -669,7 +703,8 @@ mqtt_wills_tick(struct mqtt_server *mqtt)
     w->had_others = has_others;
     watch_cluster(mqtt);
     will_proxy_tick(mqtt);
-    bool is_wanted = w->verify_s > 0 || w->has_orphans || (w->had_lost && w->led);
+    bool is_wanted =
+        w->verify_s > 0 || w->has_orphans || w->has_crash_loop || (w->had_lost && w->led);
     if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
         start_scan(mqtt);
 }

@@ -13,7 +13,8 @@
  * dies, the first of these three resolves the will:
  *
  *   - the broker to which the client connects next, at once, by the rules for a takeover;
- *   - the coordinator, when the broker has been unreachable for 10 s plus the will's delay;
+ *   - the coordinator, when the broker has been unreachable for 10 s plus the will's delay,
+ *     or keeps crashing for that long (restarts.h);
  *   - the broker's next process, 10 s after its start or when the delay is over.  It uses the saved
  *     will, or the record if its disk has none, for example because the disk was replaced.
  *
@@ -22,6 +23,9 @@
  *
  * A broker that has just started publishes no will until it has compared its records with its
  * peers, because one of them may have resolved the will meanwhile.
+ *
+ * A broker that has stalled publishes no will until it has heard from its peers, for the same
+ * reason.  If it keeps stalling, that time may never come, so it then no longer waits.
  *
  * A network partition looks like a death, so the coordinator may publish a "false will" for a
  * client that is still connected.  It stays in the log, and states.h describes how the true
@@ -35,6 +39,7 @@
 #include "base/list.h"
 #include "core/types/types_compare.h"
 #include "front/front.h"
+#include "front/mqtt/wills/restarts.h"
 
 struct mqtt_server;
 struct mqtt_session;
@@ -57,9 +62,11 @@ struct mqtt_wills {
     bool     had_others;      /* the cluster had another broker */
     bool     had_unreachable; /* a broker was unreachable, however briefly */
     bool     had_lost;        /* a broker had been unreachable for 10 s */
+    bool     has_crash_loop;  /* the process of a member was part of one */
     bool     led;             /* this broker was the coordinator */
     uint64_t lost_publish;    /* own_publishes.lost */
 
+    struct restarts       restarts;
     struct lifecycle_hook hook;
 };
 
@@ -105,6 +112,8 @@ bool mqtt_will_is_known(const struct mqtt_server *mqtt, uint64_t client);
 /* Returns false from the start until this broker knows which of its restored wills other brokers
  * have resolved. */
 bool mqtt_wills_are_current(const struct mqtt_server *mqtt);
+/* Returns true while a stall of this process holds its wills back. */
+bool mqtt_wills_wait_after_stall(const struct mqtt_server *mqtt);
 /* Call this before s->will, which must not be NULL, is discarded because the client has been
  * connected to another broker since the Lamport time `stamp`.  The function makes sure that the
  * birth which the client has published here does not remain its state. */
