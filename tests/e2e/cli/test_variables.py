@@ -8,7 +8,7 @@ import pytest
 
 from support.charts import ON, iso, midnight, points
 from support.cluster import BIN, Cluster, clean_env, hearsay, wait_for
-from support.releases import build
+from support.releases import PROGRAMS, build
 
 CONNECTION = {"host", "port", "broker", "cafile", "user", "credentials"}
 
@@ -33,7 +33,7 @@ def list_variables(program: str) -> dict[str, set[str]]:
 @pytest.mark.ci
 def test_no_command_gains_the_variable_of_another_or_loses_its_own() -> None:
     # Broken if the same environment makes a command do something else after an upgrade.
-    before, released, now = map(list_variables, (build("8c1487a7"), build("08899128"), BIN))
+    before, released, now = map(list_variables, (build("8c1487a7"), build(PROGRAMS[-1]), BIN))
     before["alarms"].add("topic")  # Only mutes read it, and they are new in 0.4.0.
     for command, names in now.items():
         others = [options for other, options in now.items() if other != command]
