@@ -49,6 +49,12 @@ def build(commit: str) -> str:
     return binary
 
 
+def compared_program() -> str:
+    """Returns the program whose answers today's has to give: the last release, unless COMPARED_PROGRAM names another."""
+    other = os.environ.get("COMPARED_PROGRAM")
+    return os.path.abspath(other) if other else build(PROGRAMS[-1])
+
+
 if __name__ == "__main__":
     for known in filter(is_in_history, SCHEMAS):
         build(known)
