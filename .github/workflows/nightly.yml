@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [all, coverage debian]
+        parts: [all, coverage debian, last-release]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
