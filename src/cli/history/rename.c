@@ -154,6 +154,23 @@ find_rename(struct hearsay *h, const struct options *o)
     return STR("");
 }
 
+/* A broker that refuses a parameter lists those that it knows. */
+static int
+explain_failure(const struct hearsay *h, const struct options *o, enum hearsay_status status)
+{
+    const char *known  = strstr(hearsay_text(h), "a parameter is unknown");
+    const char *option = find_declaration(o)         ? "same-meter"
+                         : options_text(o, "factor") ? "factor"
+                                                     : NULL;
+    if (status != HEARSAY_REFUSED || !known || !option || strstr(known, option))
+        return correction_fail(NAME, h, status);
+    cli_sayf(o,
+             "this broker is too old for --%s, so nothing was changed: upgrade all brokers to %s "
+             "or later\n",
+             option, find_declaration(o) ? "0.6.0" : "0.5.0");
+    return EXIT_REFUSED;
+}
+
 static int
 run_request(struct hearsay *h, const struct options *o, const char *at)
 {
@@ -179,7 +196,7 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
                              &bytes)
             : send_rename(h, o, at, &body, &bytes);
     if (status != HEARSAY_OK)
-        return correction_fail(NAME, h, status);
+        return explain_failure(h, o, status);
     if (!view_open(&answer, str_of(body))) {
         cli_sayf(o, "%s does not answer like a Hearsay broker\n", hearsay_broker(h));
         return EXIT_ERROR;
