@@ -83,15 +83,13 @@ find_own_advance(struct search *s, const struct view *series, const char *field)
     return advance - s->factor * read_number(s, &old, "left_out_increase");
 }
 
-/* A series that rises and falls, and has no declared kind, is more likely a thermometer. */
 static void
 report_series(struct search *s, const struct view *series, const char *field)
 {
-    if (!view_get(series, "left_out_increase") ||
-        view_has_text(series, "likely_counter", STR("net")))
+    if (!view_get(series, "left_out_increase") || view_get(series, "unlike_counter"))
         return;
     double advance = find_own_advance(s, series, field);
-    if (advance == 0 || ++s->count > SHOWN_MAX)
+    if (advance <= 0 || ++s->count > SHOWN_MAX)
         return;
     struct buf name = {0};
     view_show(view_get(series, "topic"), &name);

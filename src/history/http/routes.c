@@ -164,6 +164,7 @@ static const struct api_field series[] = {
     {"held_ms?", "integer", "the longest time for which a value was held unusually long"},
     {"left_out_increase?", "number", "the counter's advance across the boundaries of renames"},
     {"left_out_time?", "time", "of the reading that shows the last such advance"},
+    {"unlike_counter?", "boolean", "the readings with that advance look like a gauge or a clock"},
     {"remedy?", "string", "what settles the doubt"},
     {"points", "Point[]", "one for each step that has a value, the oldest first"},
     {0},

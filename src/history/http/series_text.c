@@ -130,6 +130,8 @@ write_doubts(const struct series_writer *w, const struct course *c, struct buf *
         wall_text((struct wall){c->left_out_ms}, time);
         buf_sayf(out, ",\"left_out_time\":\"%s\",\"left_out_increase\":", time);
         decimal_write_rounded(out, course_round_figure(c->left_out_increase));
+        if (!doubts_is_like_counter(w->courses, c))
+            render(out, STR(",\"unlike_counter\":true"));
     }
     render(out, STR(",\"remedy\":\""));
     if (has_left_out)

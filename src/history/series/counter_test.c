@@ -219,6 +219,7 @@ an_advance_between_two_devices_is_noted(void **state)
     for (int rows = 0; rows < 2; rows++) {
         for (enum counter_kind kind = 0; kind < COUNTER_KIND_COUNT; kind++) {
             assert_true(find_left_out(kind, old, later, YEAR, rows) == 7);
+            assert_true(find_left_out(kind, old, "90053 90054", YEAR, rows) == 90000);
             assert_true(find_left_out(kind, old, "53 54", YEAR, rows) == 0);
             assert_true(find_left_out(kind, old, later, (struct span){0, DAY_MS}, rows) == 0);
             assert_true(find_left_out(kind, old, later, (struct span){25 * HOUR_MS, YEAR.until},
@@ -228,7 +229,9 @@ an_advance_between_two_devices_is_noted(void **state)
         assert_true(find_left_out(COUNTER_LIFETIME, old, "0 3 4", YEAR, rows) == 0);
         assert_true(find_left_out(COUNTER_UNDECLARED, old, "0 60 61", YEAR, rows) == 7);
         assert_true(find_left_out(COUNTER_LIFETIME, old, "0 60 61", YEAR, rows) == 7);
-        assert_true(find_left_out(COUNTER_NET, old, "49 48", YEAR, rows) == -4);
+        assert_true(find_left_out(COUNTER_NET, old, "49 48", YEAR, rows) == 0);
+        assert_true(find_left_out(COUNTER_LIFETIME, old, "9999 60 61", YEAR, rows) == 7);
+        assert_true(find_left_out(COUNTER_RESTARTING, old, "2 3 4", YEAR, rows) == 2);
     }
 }
 

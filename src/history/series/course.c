@@ -12,6 +12,7 @@ enum {
     DECLARED_RUNS_MAX = 144,     /* the same for a declared kind; the rows of a day have no more */
     FIGURE_DIGITS     = 12,
 };
+#define SUM_ERROR 1e-9 /* two sums that differ by a smaller part are equal */
 
 /* ---- the set ---- */
 
@@ -473,6 +474,20 @@ drop_overlaps(struct courses *set, struct meter_runs *list)
     list->count = kept;
 }
 
+static struct meter_verdict *
+judge_runs(const struct meter_runs *list, enum counter_kind kind)
+{
+    return kind == COUNTER_UNDECLARED ? meter_judge(list) : counter_judge(list, kind);
+}
+
+static void
+spread_verdict(struct pass *p, const struct meter_run *run, const struct meter_verdict *v)
+{
+    spread(p, span_around(run->at.first_ms, 1), (struct step_figures){.increase = v->increase});
+    spread(p, (struct span){run->at.first_ms, run->at.last_ms + 1},
+           (struct step_figures){.increase = v->run_increase});
+}
+
 /* Judges each device alone, so that nothing counts between two.  Returns the number of leaps. */
 static uint32_t
 fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
@@ -482,16 +497,12 @@ fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
         struct meter_runs own = {.at = all->at + end};
         for (; end < all->count && all->at[end].device == own.at->device; end++)
             own.count++;
-        struct meter_verdict *verdict =
-            kind == COUNTER_UNDECLARED ? meter_judge(&own) : counter_judge(&own, kind);
+        struct meter_verdict *verdict = judge_runs(&own, kind);
         for (uint32_t i = 0; i < own.count; i++) {
             const struct meter_run *run = &own.at[i];
             if (verdict[i].change == CHANGE_DETOUR)
                 continue;
-            spread(&p, span_around(run->at.first_ms, 1),
-                   (struct step_figures){.increase = verdict[i].increase});
-            spread(&p, (struct span){run->at.first_ms, run->at.last_ms + 1},
-                   (struct step_figures){.increase = verdict[i].run_increase});
+            spread_verdict(&p, run, &verdict[i]);
             if (span_has(p.times, run->at.first_ms))
                 leap_count += (kind == COUNTER_UNDECLARED ? run->leap_count : 0) +
                               (verdict[i].change == CHANGE_LEAP);
@@ -501,38 +512,63 @@ fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
     return leap_count;
 }
 
-/* A new meter usually begins below the old one, and that is no advance. */
+/* Returns true if the device of this run is declared to restart, or has done so before. */
 static bool
-is_advance(enum counter_kind kind, const struct meter_run *before, const struct meter_run *run)
+is_restarting(const struct course *c, struct meter_run *last)
 {
-    return run->first > before->last || kind == COUNTER_NET || kind == COUNTER_RESTARTING;
+    struct meter_runs own = {.at = last, .count = 1};
+    if (c->counter != COUNTER_UNDECLARED)
+        return c->counter == COUNTER_RESTARTING;
+    for (; own.at > c->runs.at && own.at[-1].device == last->device; own.at--)
+        own.count++;
+    return counter_infer_kind(&own) == COUNTER_RESTARTING;
 }
 
-/* Judges all devices as one meter, to find what would count at their boundaries.  A lifetime
- * counter may say 0 there, and then shows its advance with a later reading. */
+/* A rise is an advance even if it is a leap.  A fall shows a new meter, unless restarts are the
+ * counter's habit. */
+static double
+find_advance(const struct course *c, struct meter_run *before, const struct meter_run *run,
+             const struct meter_verdict *v)
+{
+    double change = meter_add(run->first, -before->last);
+    if (change > 0)
+        return v->change == CHANGE_LEAP && v->increase == 0 ? change : v->increase;
+    return is_restarting(c, before) ? v->increase : 0;
+}
+
+/* Judges all devices as one meter, to find what the folded increase lacks.  A faulty reading at a
+ * boundary may delay the advance until a later one, so this also compares the two totals. */
 static void
 fold_boundaries(struct course *c, struct span times)
 {
-    const struct meter_run *run = c->runs.at, *before = NULL;
-    uint32_t                same_count = 0;
+    struct meter_run *run = c->runs.at, *before = NULL;
+    uint32_t          same_count = 0;
     while (same_count < c->runs.count && run[same_count].device == run->device)
         same_count++;
     if (same_count == c->runs.count)
         return;
-    struct meter_verdict *verdict = c->counter == COUNTER_UNDECLARED
-                                        ? meter_judge(&c->runs)
-                                        : counter_judge(&c->runs, c->counter);
+    struct meter_verdict *verdict = judge_runs(&c->runs, c->counter);
+    struct step_figures   joined  = {0};
+    struct pass           pass    = {&joined, &joined, times};
+    c->left_out_ms                = run[same_count].at.first_ms;
     for (uint32_t i = 0; i < c->runs.count; i++) {
-        if (verdict[i].change == CHANGE_DETOUR ||
+        struct meter_verdict *v = &verdict[i];
+        if (v->change == CHANGE_DETOUR ||
             (c->counter == COUNTER_LIFETIME && before && run[i].last == 0))
             continue;
-        if (before && before->device != run[i].device && verdict[i].increase != 0 &&
-            is_advance(c->counter, before, &run[i]) && span_has(times, run[i].at.first_ms)) {
-            c->left_out_increase = meter_add(c->left_out_increase, verdict[i].increase);
-            c->left_out_ms       = run[i].at.first_ms;
+        if (before && before->device != run[i].device && run[i].at.first_ms < times.until) {
+            v->increase = find_advance(c, before, &run[i], v);
+            if (v->increase > 0 && span_has(times, run[i].at.first_ms))
+                c->left_out_increase = meter_add(c->left_out_increase, v->increase);
+            if (v->increase > 0 || c->left_out_increase == 0)
+                c->left_out_ms = run[i].at.first_ms;
         }
+        spread_verdict(&pass, &run[i], v);
         before = &run[i];
     }
+    double lacking = meter_add(joined.increase, -c->whole.increase);
+    if (lacking - c->left_out_increase > SUM_ERROR * fmax(fabs(joined.increase), 1))
+        c->left_out_increase = lacking;
     mem_free(verdict);
 }
 
@@ -579,7 +615,6 @@ course_fold(struct courses *set, struct course *c, uint32_t steps_max)
     struct pass pass = {c->step, c->step + c->step_count - 1, times};
     drop_overlaps(set, &c->runs);
     c->leap_count = fold_runs(&c->runs, c->counter, pass);
-    fold_boundaries(c, times);
     if (set->wants_increase && c->counter == COUNTER_UNDECLARED)
         fold_likely_kind(c, times);
     pass.times.until = time_min(times.until, set->now_ms);
@@ -589,6 +624,7 @@ course_fold(struct courses *set, struct course *c, uint32_t steps_max)
         c->whole.covered_ms += c->step[i].covered_ms;
         c->whole.increase = meter_add(c->whole.increase, c->step[i].increase);
     }
+    fold_boundaries(c, times);
     return true;
 }
 

@@ -21,4 +21,8 @@
 enum counter_kind doubts_find_counter(const struct course *c);
 int64_t           doubts_find_held_ms(const struct courses *set, const struct course *c);
 
+/* Returns false if a folded course with a left-out advance looks like a thermometer or a clock.
+ * That is a guess, so it only spares a remark to a user who has not asked for an increase. */
+bool doubts_is_like_counter(const struct courses *set, const struct course *c);
+
 #endif

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from support import influx
-from support.charts import DAY, ON, iso, midnight, publish, series, settle
+from support.charts import DAY, HOUR, ON, import_text, iso, midnight, publish, series, settle
 from support.cluster import BIN, Broker, Cluster, hearsay, wait_for
 from support.mixed_cluster import BRIEF, RELEASE_0_4
 from support.readings import stored
@@ -130,6 +130,50 @@ def test_a_new_meter_or_a_thermometer_gets_no_remark(cluster: Cluster) -> None:
     assert rename(broker, "a", "b").stderr == ""
 
 
+def publish_hours(broker: Broker, topic: str, values: list[float], first: int) -> None:
+    times = [first + i * HOUR for i in range(len(values))]
+    publish(broker, [(topic, {"t": time * 1000, "kwh": value}, time) for time, value in zip(times, values)])
+
+
+@pytest.mark.ci
+def test_a_fall_a_gauge_or_a_clock_is_no_advance(cluster: Cluster) -> None:
+    """Broken if the command reports a replaced net meter, a thermometer that zigzags, or a time field."""
+    [broker] = cluster.make(1, args=[*ON, "--readings", "10y"], start=False)
+    config = os.path.join(cluster.folder, "topics.conf")
+    with open(config, "w") as file:
+        file.write('[topic "net/#"]\ntime-field = t\ncounter = net\n[topic "#"]\ntime-field = t\n')
+    broker.args += ["--config", config]
+    broker.start()
+    cases = {"net": ([700, 701, 702], [0.5, 1, 2]), "air": ([21, 20.5, 21.2, 20.8], [21.5, 21, 21.3])}
+    for name, (old, new) in cases.items():
+        publish_hours(broker, f"{name}/old", old, START)
+        publish_hours(broker, f"{name}/new", new, START + 6 * HOUR)
+        assert rename(broker, f"{name}/old", f"{name}/new").stderr == ""
+    assert total(broker, "net/new") == (3.5, None)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("source", ["readings", "rows"])
+def test_an_advance_of_any_size_follows_any_past(cluster: Cluster, source: str) -> None:
+    """Broken if the size, a long gap, few readings, a rest or noise hides an advance from a total or a command."""
+    [broker] = cluster.make(1, args=[*ON, *(BRIEF if source == "rows" else ["--readings", "10y"])])
+    pasts: list[list[float]] = [[102], [100, 101, 102], [100, *[102] * 300], [102, 101.99, 101.98] * 4 + [102]]
+    cases = [(past, gap, first) for past in pasts for gap in (4 * HOUR, 200 * DAY) for first in (110, 5000)]
+    for i, (past, gap, first) in enumerate(cases):
+        lines = [f"{iso(START - gap - (len(past) - k) * HOUR)},{value}\n" for k, value in enumerate(past)]
+        import_text(broker, "time,kwh\n" + "".join(lines), "--topic", f"old{i}")
+        publish_hours(broker, f"new{i}", [first, first + 1, first + 2], START)
+    if source == "rows":
+        settle(broker)
+        wait_for(lambda: stored(broker, f"new{len(cases) - 1}") == 0, 20, "retention")
+    for i, (_, _, first) in enumerate(cases):
+        advance = f"advance of {first - 102} "
+        assert f"new{i}#kwh leaves out an {advance}" in rename(broker, f"old{i}", f"new{i}").stderr, cases[i]
+        assert total(broker, f"new{i}") == (2, first - 102), cases[i]
+        words = ["history", "--topic", f"new{i}", "--field", "kwh", "--since", "30d", "--with", "increase"]
+        assert advance in broker.cli(*words).stderr and advance in broker.cli(*words, "--csv").stderr
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("release", [RELEASE_0_4, RELEASE_0_5])
 def test_a_declaration_outlasts_an_earlier_release(cluster: Cluster, release: str) -> None:
@@ -146,6 +190,8 @@ def test_a_declaration_outlasts_an_earlier_release(cluster: Cluster, release: st
     start_with_a_gap(broker)
     assert broker.http("POST", "/renames?from=cellar&to=gas").status == 200
     earlier = read(broker)["increase"]
+    refused = broker.cli("rename", "cellar", "gas", "--same-meter")
+    assert refused.returncode == 5 and "upgrade all brokers to 0.6.0" in refused.stderr
     run(BIN)
     assert total(broker) == (180, 210)
     rename(broker, "cellar", "gas", "--same-meter")
