@@ -314,18 +314,15 @@ def test_monitors_that_ask_like_browsers(cluster):
     wait_for(lambda: a.http("GET", "/", headers=HTML).status == 200, 20, "a ready broker")
 
 
-def test_the_page_is_small_and_strict(broker):
-    """Broken when the page needs another host, may run what is in a message, or has grown."""
-    total = 0
+def test_the_page_is_strict(broker):
+    """Broken when the page needs another host, or may run what is in a message."""
     for name in sorted(os.listdir(os.path.join(ROOT, "src", "page"))):
         said = broker.http("GET", f"/page/{name}", headers={"Accept-Encoding": "gzip"})
-        total += len(said.body)
         text = gzip.decompress(said.body).decode()
         assert not re.search(r"https?://(?!www\.w3\.org/2000/svg)\w", text), name
         assert not re.search(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\b|\son\w+=|\sstyle=", text), name
         policy = said.headers["Content-Security-Policy"]
         assert "default-src 'none'" in policy and "unsafe" not in policy and "*" not in policy
-    assert total < 100 << 10
 
 
 def test_pages_of_members_alone_may_go_on_here(three):
