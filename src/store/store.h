@@ -153,6 +153,8 @@ struct store_writes {
 /* Returns what the store has written to the file and its WAL since store_open() returned.  Any
  * thread may call it. */
 struct store_writes store_writes(const struct store *s);
+/* Lends the store a clock for `wal_sync_ms`.  Call it before another thread uses the store. */
+void store_time_syncs(struct store *s, struct mono (*clock)(void));
 
 /* One line per topic: name, messages, newest lsn.  Runs on the store's thread. */
 typedef void store_topic_visitor(void *ctx, struct str name, uint64_t count, uint64_t newest_lsn);

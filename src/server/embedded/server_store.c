@@ -422,6 +422,7 @@ server_start_workers(struct server *s)
         .ctx           = s,
     };
     store_postpone_syncs(s->embedded->store);
+    store_time_syncs(s->embedded->store, mono_now);
     s->embedded->store_worker = worker_start(&config);
     s->embedded->release      = (struct loop_timer){.fire = on_release, .ctx = s};
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));

@@ -1,6 +1,5 @@
 #include "store/wal/store_sync.h"
 
-#include "io/clock.h"
 #include "store/store_private.h"
 
 #include <errno.h>
@@ -59,11 +58,11 @@ watched_sync(sqlite3_file *file, int flags)
 static void
 sync_or_exit(struct wal_sync *w)
 {
-    const struct mono began = mono_now();
+    const struct mono began = w->clock ? w->clock() : (struct mono){0};
     errno                   = 0;
     if (watched_sync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         sql_exit_after_failed_sync(errno);
-    w->timed_ms += mono_since(mono_now(), began);
+    w->timed_ms += w->clock ? mono_since(w->clock(), began) : 0;
     w->timed_count++;
     ++*w->count;
 }
@@ -103,6 +102,12 @@ void
 store_postpone_syncs(struct store *s)
 {
     s->postpones_syncs = true;
+}
+
+void
+store_time_syncs(struct store *s, struct mono (*clock)(void))
+{
+    s->sync.clock = clock;
 }
 
 bool

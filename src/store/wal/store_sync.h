@@ -25,11 +25,12 @@ struct wal_sync {
     sqlite3_file     *wal;
     _Atomic uint64_t *count;                 /* of the syncs that were made */
     _Atomic uint64_t  timed_count, timed_ms; /* the syncs of this WAL alone, and their duration */
-    _Atomic uint64_t  requested, covered;    /* numbers of requests */
-    _Atomic uint64_t  postponed;             /* the number of the last request that did not wait */
-    pthread_mutex_t   lock;
-    pthread_cond_t    has_ended;
-    bool              is_running; /* under the lock */
+    struct mono (*clock)(void);              /* may be NULL */
+    _Atomic uint64_t requested, covered;     /* numbers of requests */
+    _Atomic uint64_t postponed;              /* the number of the last request that did not wait */
+    pthread_mutex_t  lock;
+    pthread_cond_t   has_ended;
+    bool             is_running; /* under the lock */
 };
 
 /* Initialises *w, which must be zeroed and must not move afterwards. */

@@ -9,14 +9,14 @@ import pytest
 
 from support.certificates import make_cert
 from support.cluster import wait_for
-from support.groups import make
+from support.groups import make, show
 from support.raw import Raw, publish
 from support.tls import connect, read_until
 
 CONNS = 20
 
 
-def leave_waiting(broker, request):
+def leave_waiting(broker, request, other_count=0):
     """Connections that sent it and closed, and one that only ended its half."""
     wait_for(lambda: broker.metric("conns_open") == 1, what="no connection but this question")
     stays = Raw(broker)
@@ -25,7 +25,7 @@ def leave_waiting(broker, request):
     gone = [Raw(broker) for _ in range(CONNS)]
     for raw in gone:
         raw.send(request)
-    wait_for(lambda: broker.metric("subscriptions") == CONNS + 1, what="all to wait")
+    wait_for(lambda: broker.metric("subscriptions") == CONNS + 1 + other_count, what="all to wait")
     for raw in gone:
         raw.close()
     begun = time.monotonic()
@@ -48,9 +48,10 @@ def test_json_subscribers(broker):
 def test_json_clients_that_send_no_more_get_whole_lines_only(broker, also):
     # Broken if `nc -N -w 2 | parser` ends in a part of an object, which the broker sent as a probe.
     make(broker, topic="work")
+    wait_for(lambda: show(broker).get("backlog") == 0, what="the group's figures")
     request = b'{"type":"subscribe","topic":"a"}\n' + also
     # This client ends before those that close, so it is probed before they are found to be gone.
-    with leave_waiting(broker, request) as stays:
+    with leave_waiting(broker, request, broker.metric("subscriptions")) as stays:
         assert not select.select([stays], [], [], 0)[0]
         publish(broker, "a", "x")
         assert stays.line().startswith(b'{"type":"publish"') and stays.kept == b""
