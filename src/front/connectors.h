@@ -40,6 +40,10 @@ struct connector_report {
     const char          *last_error; /* NULL or "" if there was none; it stays after a recovery */
     struct wall          last_error_time;
 
+    /* Only for hooks: the hook blames its last failure on the message instead of the endpoint, and
+     * does not carry alarms, whose content is the broker's own. */
+    bool blames_messages;
+
     /* Only for alarms. */
     uint64_t    watched_topics, topics_without_value;
     struct wall no_value_since;  /* for the topic that has waited longest; 0: there is none */

@@ -12,6 +12,7 @@
 struct addr;
 struct batch;
 struct config_section;
+struct conn;
 struct record;
 struct server;
 
@@ -19,6 +20,7 @@ struct server;
 struct layer_fault {
     const char *subject;  /* the last level of the alarm's topic */
     bool        may_pass; /* it is reported only if it lasts */
+    bool        is_limit; /* the broker is well, and only keeps to a limit: its heartbeat goes on */
     struct buf  sentence; /* empty if all is well */
 };
 
@@ -69,7 +71,7 @@ struct layer {
     const char *(*find_unreadiness)(const struct server *s);
     /* Is called each second while the broker watches itself.  `broker` is its name. */
     void (*find_fault)(struct server *s, const char *broker, struct layer_fault *fault);
-    void (*render_status)(const struct server *s, struct buf *out); /* `,"key":…` of /cluster */
+    void (*render_status)(const struct conn *asker, struct buf *out); /* `,"key":…` of /cluster */
     void (*render_metrics)(const struct server *s, struct buf *out);
     bool (*has_statistics)(const struct server *s); /* for GET /rights */
 

@@ -16,7 +16,9 @@ struct history_state {
     bool                     has_warned_of_points; /* that no statistics keep */
 
     /* For history_find_fault(), whose calls count the seconds. */
-    uint64_t watched_s, lost_count, loss_until_s;
+    uint64_t watched_s;
+    uint64_t missed_count, loss_until_s;     /* of messages that were gone before they counted */
+    uint64_t refused_count, refusal_until_s; /* of readings that a limit has kept out */
 };
 
 #endif

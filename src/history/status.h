@@ -4,7 +4,7 @@
 
 #include "front/layer.h"
 
-void history_render_status(const struct server *s, struct buf *out);
+void history_render_status(const struct conn *asker, struct buf *out);
 void history_render_metrics(const struct server *s, struct buf *out);
 void history_find_fault(struct server *s, const char *broker, struct layer_fault *fault);
 

@@ -42,8 +42,9 @@ enum {
 
 struct fault {
     struct list link;
-    uint64_t    due_s, seen_s; /* it is a trouble once it has been seen at due_s */
-    uint64_t    sent_count;    /* of a section, when the fault was last seen */
+    uint64_t    due_s, seen_s;    /* it is a trouble once it has been seen at due_s */
+    uint64_t    sent_count;       /* of a section, when the fault was last seen */
+    bool        spares_heartbeat; /* a limit or a client's message is its cause, not the broker */
     char        subject[SUBJECT_BYTES], sentence[SENTENCE_BYTES];
 };
 
@@ -237,7 +238,8 @@ check_sections(struct troubles *t, struct server *s, const struct cluster_view *
             continue;
         note_fault(t, subject, is_listed ? 0 : OUTAGE_S, "The %s %s is down at the broker %s%s%s.",
                    r.kind, r.name, t->self, has_error ? ": " : "", has_error ? r.last_error : "");
-        find_fault(t, subject)->sent_count = r.sent;
+        find_fault(t, subject)->sent_count       = r.sent;
+        find_fault(t, subject)->spares_heartbeat = r.state == CONNECTOR_UP && r.blames_messages;
     }
     buf_fini(&listed);
 }
@@ -324,9 +326,12 @@ check_layers(struct troubles *t, struct server *s)
     LAYERS_EACH (l, s, find_fault) {
         struct layer_fault f = {0};
         l->find_fault(s, t->self, &f);
-        if (f.sentence.n > 0)
-            note_fault(t, make_subject(BROKERS, t->self, f.subject), f.may_pass ? OUTAGE_S : 0,
-                       "%.*s", STR_ARG(buf_str(&f.sentence)));
+        if (f.sentence.n > 0) {
+            const struct subject subject = make_subject(BROKERS, t->self, f.subject);
+            note_fault(t, subject, f.may_pass ? OUTAGE_S : 0, "%.*s",
+                       STR_ARG(buf_str(&f.sentence)));
+            find_fault(t, subject)->spares_heartbeat = f.is_limit;
+        }
         buf_fini(&f.sentence);
     }
 }
@@ -345,7 +350,7 @@ open_troubles(const struct server *s, const struct cluster_member *self)
 }
 
 /* The last broker has to go on with its heartbeat, so the troubles of others do not count.
- * Neither do those of work groups, which are no fault of a broker. */
+ * Neither do those of work groups, limits and clients' messages, which are no fault of a broker. */
 static bool
 has_own_trouble(struct troubles *t)
 {
@@ -355,7 +360,7 @@ has_own_trouble(struct troubles *t)
         bool                is_of_other =
             str_starts(str_of(f->subject), STR(BROKERS)) &&
             !str_starts(str_of(f->subject), str_of(make_subject(BROKERS, t->self, "").text));
-        if (f->seen_s >= f->due_s && !is_of_other &&
+        if (f->seen_s >= f->due_s && !is_of_other && !f->spares_heartbeat &&
             !str_starts(str_of(f->subject), STR(GROUP_SUBJECTS)))
             return true;
     }

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "core/topics/alarm_topic.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
 #include "front/past.h"
@@ -59,7 +60,8 @@ struct hook_sender {
     struct mono      settle_at;
     bool             may_settle_late; /* all of `unsettled` are readings in that sense */
 
-    uint64_t             accepted, dead;
+    uint64_t accepted, dead;
+    bool     blames_message;         /* the last verdict, apart from VERDICT_KEEP, was a failure */
     struct failure_tally failures;   /* of requests and expressions */
     bool                 has_warned; /* of a failure, and no request has succeeded since */
     int                  warned_status;
@@ -141,9 +143,11 @@ hook_sender_report(const struct hook_sender *h, struct connector_report *report)
         report->state = h->queue.state == ENDPOINT_UP && !hook_audit_is_failing(h->audit)
                             ? CONNECTOR_UP
                             : CONNECTOR_DOWN;
-    report->backlog         = h->queue.count + hook_audit_backlog(h->audit);
-    report->sent            = h->accepted;
-    report->dead            = h->dead;
+    report->backlog = h->queue.count + hook_audit_backlog(h->audit);
+    report->sent    = h->accepted;
+    report->dead    = h->dead;
+    report->blames_messages =
+        h->blames_message && !str_holds(buf_str(&h->options->filters), STR(ALARM_TOPICS));
     report->failures        = h->failures.count;
     report->last_error      = h->failures.last;
     report->last_error_time = h->failures.last_time;
@@ -277,9 +281,13 @@ on_answer(void *ctx, const struct http_client_answer *answer)
     bool is_in_doubt = outcome.result == HOOK_UNANSWERED || outcome.result == HOOK_SOME_DROPPED;
     for (uint32_t i = 0; is_in_doubt && i < r->count; i++)
         hook_audit_on_unanswered(h->audit, r->job[i]);
-    switch (answer->was_withdrawn
-                ? VERDICT_KEEP
-                : hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {
+    const enum hook_verdict verdict =
+        answer->was_withdrawn
+            ? VERDICT_KEEP
+            : hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count);
+    if (verdict != VERDICT_KEEP)
+        h->blames_message = verdict != VERDICT_DONE;
+    switch (verdict) {
     case VERDICT_DONE:
         note_success(h, answer);
         accept_jobs(h, r);

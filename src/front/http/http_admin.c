@@ -190,7 +190,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     server_render_connectors(s, out);
     group_report_all(s, out);
     LAYERS_EACH (l, s, render_status)
-        l->render_status(s, out);
+        l->render_status(c, out);
     if (server_open_warning(s)) {
         render_string(out, "warning", str_of(server_open_warning(s)));
     }

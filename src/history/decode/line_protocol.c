@@ -284,7 +284,8 @@ add_field(struct line_parser *p, struct str text)
     uint32_t at = 0;
     while (at < p->field_count && !str_eq(p->field[at].name, f.name))
         at++;
-    if (at == LINE_FIELDS_MAX)
+    p->is_too_wide = at == LINE_FIELDS_MAX;
+    if (p->is_too_wide)
         return exceed_limit(p, "a line may have 1000 fields");
     if (at == p->field_cap) {
         p->field_cap = 2 * at + 16;
@@ -324,7 +325,7 @@ line_parse(struct line_parser *p, struct str line)
     const char       *problem = part.n == 0 ? "missing measurement" : NULL;
     p->key.measurement        = line_unescape(&p->arena, part, NAME_ESCAPES);
     p->key.tag_count = p->field_count = 0;
-    p->is_over_limit                  = false;
+    p->is_over_limit = p->is_too_wide = false;
     while (!problem && has_sequel(part, parts.key)) {
         part    = line_take_name(&parts.key, ',');
         problem = add_tag(p, part);

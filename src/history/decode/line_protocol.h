@@ -53,6 +53,7 @@ struct line_parser {
     uint32_t           field_count, field_cap;
     bool               has_time;
     bool               is_over_limit; /* a limit is the cause of its problem, not the syntax */
+    bool               is_too_wide;   /* ... and that limit is the number of a line's fields */
     int64_t            time_ns;
     struct arena       arena;
 };

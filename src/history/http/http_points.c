@@ -121,13 +121,16 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
 {
     struct line_parser *p   = &w->parser;
     const char         *why = line_parse(p, line);
+    buf_reset(scratch);
     if (why) {
-        count_if_over_limit(w);
+        if (p->is_too_wide && influx_topic_build(scratch, &p->key))
+            server_note_wide_line(conn_server(c), p->field_count, buf_str(scratch));
+        else
+            count_if_over_limit(w);
         note_malformed(w, line, why);
         return;
     }
     w->parsed_count++;
-    buf_reset(scratch);
     why = line_make_topic(p, scratch);
     if (!why && !conn_may_publish(c, buf_str(scratch))) {
         why          = http_denied(c, HTTP_NEEDS_PUBLISH).detail;

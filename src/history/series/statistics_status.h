@@ -3,6 +3,7 @@
 #define SERIES_STATISTICS_STATUS_H
 
 #include "base/err.h"
+#include "base/limits.h"
 #include "history/series/summary.h"
 
 /* Those of struct statistics_settings. */
@@ -33,6 +34,8 @@ struct statistics_status {
      */
     char readings_topics[OWNER_TEXT_BYTES];
 
+    char wide_topic[TOPIC_BYTES_MAX + 1]; /* of the last body with too many fields, or empty */
+
     enum err    failure;      /* OK, or why the statistics pause */
     bool        is_repairing; /* they apply a deletion, or copy the rows of a damaged file */
     uint64_t    series_count, file_bytes, block_bytes, damaged_blocks;
@@ -45,6 +48,7 @@ struct statistics_status {
     uint64_t    skipped;         /* the part of the hole that `missed` gets if no member has it */
     uint64_t    missed;          /* messages that were gone before they were counted */
     uint64_t    refused;         /* readings that a limit has kept out since the start */
+    uint64_t    too_wide;        /* the part of `refused` whose own body had too many fields */
     int64_t     counted_ms;      /* the time of the message that was counted last */
     struct span hole;            /* the times of the bare rows that peers may have; may be empty */
     uint64_t    hole_serial;     /* rises when the hole grows, and when changes are undone */

@@ -22,6 +22,8 @@ MUST_USE enum err server_offer_points(struct conn *c, struct offer *offer, offer
 /* Counts readings that a limit has kept from reaching the log, for the status and the broker's own
  * alarm.  The reason goes into a warning, at most once an hour. */
 void server_note_refused_readings(struct server *s, uint64_t count, struct str reason);
+/* Does the same for the readings of a line with too many fields, which raises no alarm. */
+void server_note_wide_line(struct server *s, uint64_t count, struct str topic);
 
 /* Returns a new reference to the rules that say which lines are packed, or NULL if all lines have
  * to become messages. */

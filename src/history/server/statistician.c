@@ -196,6 +196,10 @@ on_job_done(void *ctx, void *job)
     x->committed = j->committed;
     if (j->status.refused > x->status.refused)
         x->refusal_shown_until = mono_after(server_now(ctx), HOUR_MS);
+    if (j->status.too_wide > x->status.too_wide) {
+        x->wide_shown_until = x->refusal_shown_until;
+        memcpy(x->wide_topic, j->status.wide_topic, sizeof x->wide_topic);
+    }
     bool has_recovered = x->status.failure != ERR_OK && j->status.failure == ERR_OK;
     x->status          = j->status;
     broker_set_stamp_floor(server_broker(ctx), x->status.stamp);
@@ -749,6 +753,8 @@ server_statistics_report(const struct server *s)
               : x->status.room >= ROOM_NONE                                      ? "full"
                                                                                  : "ok";
     r.status.refused += x->refused_count;
+    r.status.too_wide += x->too_wide_count;
+    r.wide_topic = mono_reached(server_now(s), x->wide_shown_until) ? NULL : x->wide_topic;
     if (!x->has_room || x->status.failure == ERR_FULL)
         r.status.readings_days = 0;
     if (is_alone) {

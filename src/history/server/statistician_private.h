@@ -108,6 +108,10 @@ struct statistician {
 
     uint64_t    refused_count; /* readings that a limit has kept from reaching the log */
     struct mono refusal_warning_at, refusal_shown_until; /* in the trace; in the status */
+    /* The same for bodies and lines with too many fields, and the topic of the last one. */
+    uint64_t    too_wide_count;
+    struct mono wide_warning_at, wide_shown_until;
+    char        wide_topic[TOPIC_BYTES_MAX + 1];
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */

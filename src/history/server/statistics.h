@@ -32,6 +32,7 @@ struct statistics_report {
     uint64_t    hole_hours; /* 0 at a broker without peers, since nothing can fill its hole */
     bool        may_need_backup; /* after damage, even if the state is ok */
     char        warning[1536];   /* of lowered limits, damage, older members and room, or empty */
+    const char *wide_topic;      /* of the last body with too many fields in this hour, or NULL */
     struct statistics_status status;
 };
 struct statistics_report server_statistics_report(const struct server *s);

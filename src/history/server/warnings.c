@@ -180,6 +180,25 @@ server_note_refused_readings(struct server *s, uint64_t count, struct str reason
 }
 
 void
+server_note_wide_line(struct server *s, uint64_t count, struct str topic)
+{
+    struct statistician *x = s->statistician;
+    if (!statistician_is_on(s))
+        return;
+    x->refused_count += count;
+    x->too_wide_count += count;
+    x->refusal_shown_until = x->wide_shown_until = mono_after(server_now(s), HOUR_MS);
+    snprintf(x->wide_topic, sizeof x->wide_topic, "%.*s", STR_ARG(topic));
+    if (!mono_reached(server_now(s), x->wide_warning_at))
+        return;
+    x->wide_warning_at = mono_after(server_now(s), HOUR_MS);
+    tracef(TRACE_WARN,
+           "statistics: a line for the topic '%s' is refused, because it has too many fields. "
+           "Split it into several measurements",
+           x->wide_topic);
+}
+
+void
 warnings_write(const struct server *s, char *to, size_t bytes)
 {
     struct buf text = {0};

@@ -16,6 +16,8 @@
 #include "history/store/newest.h"
 #include "history/store/points.h"
 
+#include <stdio.h>
+
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
 enum { CACHE_LINE_BYTES = 64 };
 
@@ -57,6 +59,31 @@ refuse_readings(struct statistics *st, struct str topic, uint32_t count, const c
     warn_of_readings(st, topic, count, why);
 }
 
+/* Takes readings that have been refused already.  These bodies raise no alarm, so their warnings
+ * neither wait for those of other limits nor hold them back. */
+static void
+blame_wide_body(struct statistics *st, struct str topic, uint32_t count)
+{
+    struct wide_bodies *w = &st->wide;
+    if (count == 0)
+        return;
+    w->refused += count;
+    snprintf(w->last_topic, sizeof w->last_topic, "%.*s", STR_ARG(topic));
+    if (st->now.boot_ms >= w->forget_at_ms) {
+        w->forget_at_ms = st->now.boot_ms + HOUR_MS;
+        w->warned_count = 0;
+    }
+    const uint64_t hash       = hash64(topic);
+    bool           is_skipped = w->warned_count == WIDE_WARNINGS_MAX;
+    for (uint32_t i = 0; i < w->warned_count; i++)
+        is_skipped |= w->warned[i] == hash;
+    if (is_skipped)
+        return;
+    w->warned[w->warned_count++] = hash;
+    tracef(TRACE_WARN, "statistics: readings of the topic '%.*s' are left out, because " TOO_WIDE,
+           STR_ARG(topic));
+}
+
 static uint32_t
 count_values(const struct sample *s)
 {
@@ -93,6 +120,7 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
 {
     bool     is_line = s->is_point && influx_topic_has_prefix(name);
     uint32_t kept = 0, number_count = 0, text_count = 0;
+    uint32_t surplus_count = 0, unadmitted_count = 0;
     size_t   weight = 0;
     for (uint32_t i = 0; i < s->count; i++)
         number_count += reading_is_number(&s->reading[i]);
@@ -108,21 +136,24 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
                                 : st->settings.keeps_texts && reading_weight(&r) == 1;
         bool is_value = reading_is_number(&r) || (r.kind == READING_TEXT && fits);
         if (r.is_long || (r.kind == READING_TEXT && !fits)) { /* last() has to tell it from null */
-            refuse_readings(st, name, is_line, TOO_WIDE);
+            refuse_readings(st, name, is_line && r.is_long, TOO_WIDE);
+            surplus_count += is_line && !r.is_long;
             r.kind = is_line ? READING_END : READING_TEXT;
             r.text = STR("");
         }
         bool is_wanted = is_line || reading_is_number(&r) || (is_value && text_count < TEXTS_MAX);
         if (weight >= SAMPLE_READINGS_MAX || !(own || is_wanted)) {
-            refuse_readings(st, name, is_value, TOO_WIDE);
+            surplus_count += is_value;
             continue;
         }
         if (own ? own->message_serial == st->serial : text_count > 0 && has_field(s, kept, r.field))
             continue;
         if (!own && reading_is_number(&r) &&
             !(own = catalog_admit(st, name, r.field,
-                                  s->is_point ? STATISTICS_FIELDS_MAX : number_count)))
+                                  s->is_point ? STATISTICS_FIELDS_MAX : number_count))) {
+            unadmitted_count++;
             continue;
+        }
         if (own) {
             own->message_serial = st->serial;
             *t                  = own->topic;
@@ -135,6 +166,11 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         s->reading[kept++] = r;
     }
     s->count = kept;
+    st->refused += surplus_count;
+    /* The catalog counts its own refusals.  A body that no topic could hold is their cause. */
+    if (number_count > STATISTICS_FIELDS_MAX && *t && (*t)->field_count >= STATISTICS_FIELDS_MAX)
+        surplus_count += unadmitted_count;
+    blame_wide_body(st, name, surplus_count);
     /* Topics that have only texts must leave room for those with numbers. */
     if (!*t && kept > 0 &&
         (is_line || st->owners.house.count[OWNED_TOPICS] < STATISTICS_SERIES_MAX / 2) &&

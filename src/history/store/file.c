@@ -729,6 +729,7 @@ statistics_status(const struct statistics *st)
         .disk_bytes      = portable_file_bytes(st->path) + portable_file_bytes(wal),
         .missed          = (uint64_t)st->state.missed,
         .refused         = st->refused,
+        .too_wide        = st->wide.refused,
         .counted_ms      = st->state.counted_ms,
         .hole            = {st->state.hole_from_ms, st->state.hole_until_ms},
         .hole_serial     = st->hole_serial,
@@ -755,6 +756,7 @@ statistics_status(const struct statistics *st)
         .read_pages       = (uint64_t)read_pages,
     };
     memcpy(status.readings_topics, st->forecast.topics, sizeof status.readings_topics);
+    memcpy(status.wide_topic, st->wide.last_topic, sizeof status.wide_topic);
     return status;
 }
 

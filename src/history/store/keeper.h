@@ -287,6 +287,17 @@ enum statement {
 enum { BLOCKED_PATTERNS_MAX = 64, NOTED_IDS = 512 };
 enum { ROW_BYTES = 64 }; /* about what a row, or the keys of a block, take in the file */
 
+enum { WIDE_WARNINGS_MAX = 16 }; /* topics that the log names in an hour */
+
+/* The bodies that had more fields than the statistics keep of one body. */
+struct wide_bodies {
+    uint64_t refused; /* their readings, which also count in statistics.refused */
+    char     last_topic[TOPIC_BYTES_MAX + 1];
+    uint64_t warned[WIDE_WARNINGS_MAX]; /* the hashes of the topics that the log has named */
+    uint32_t warned_count;
+    uint64_t forget_at_ms;
+};
+
 struct statistics {
     char                *path;
     struct buf           cluster;
@@ -327,6 +338,7 @@ struct statistics {
     uint64_t           serial;               /* numbers messages and pages */
     struct buf         dirty; /* pointers to the series whose cached rows may be unwritten */
     uint64_t           refused;
+    struct wide_bodies wide;
     uint64_t blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
     uint32_t blocked_count;
     uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms, refusal_warning_at_ms;
