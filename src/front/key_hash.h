@@ -2,8 +2,9 @@
  *
  * Both copies have the same stored key (server/keys.h), which is a plain hash of the login and the
  * client's key.  A reader who can guess that key could try out logins.  So readers get a hash of
- * the stored key and the topic, which is keyed with a secret if the cluster has a key.  The hash is
- * made for each delivery, so it also exists for messages that an older release has accepted. */
+ * the stored key and the topic, which is keyed with a secret if the cluster has a key
+ * (server/key_secret.h).  The hash is made for each delivery, so it also exists for messages that
+ * an older release has accepted. */
 #ifndef FRONT_KEY_HASH_H
 #define FRONT_KEY_HASH_H
 

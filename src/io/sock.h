@@ -159,6 +159,8 @@ bool    sock_client_is_checked(const struct sock *s, const struct tls_keys *keys
 void sock_dial_tls(struct sock *s, const struct tls_keys *keys);
 /* Does the other side have a key of the cluster? */
 bool sock_is_of_cluster(const struct sock *s);
+/* Is that key still among `keys`, which may be NULL? */
+bool sock_has_present_key(const struct sock *s, const struct tls_keys *keys);
 
 /* Reads nothing until sock_resume(): the other side feels it. */
 void sock_pause(struct sock *s);

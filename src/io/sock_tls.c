@@ -115,6 +115,12 @@ sock_is_of_cluster(const struct sock *s)
 }
 
 bool
+sock_has_present_key(const struct sock *s, const struct tls_keys *keys)
+{
+    return sock_is_of_cluster(s) && tls_has_present_key(s->tls, keys);
+}
+
+bool
 sock_client_name(const struct sock *s, uint32_t i, struct buf *name)
 {
     if (s->tls)

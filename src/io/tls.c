@@ -464,6 +464,12 @@ tls_is_of_cluster(const struct tls *t)
 }
 
 bool
+tls_has_present_key(const struct tls *t, const struct tls_keys *k)
+{
+    return k && tls_psk_is_accepted(t->ssl, k->ctx);
+}
+
+bool
 tls_client_name(const struct tls *t, uint32_t i, struct buf *name)
 {
     const X509 *cert = SSL_get0_peer_certificate(t->ssl);

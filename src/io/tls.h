@@ -71,6 +71,9 @@ bool tls_is_ready(const struct tls *t);
 /* Returns true if the handshake is complete and the other side has proved that it has a cluster
  * key. */
 bool tls_is_of_cluster(const struct tls *t);
+/* Returns true if, moreover, that key is among those of `k`, which may be newer than the
+ * connection, or NULL. */
+bool tls_has_present_key(const struct tls *t, const struct tls_keys *k);
 /* Appends name number `i` of the client's verified certificate to `name`.  Number 0 is the common
  * name, and the subject alternative names follow.  Returns false, and appends nothing, if there is
  * no verified certificate or no such number.

@@ -142,7 +142,7 @@ index_of_mark(void)
     return index;
 }
 
-static char mark[] = "by the key";
+static char mark[] = "an unknown key";
 
 static const struct tls_secrets *
 secrets_of(const SSL *ssl)
@@ -150,6 +150,7 @@ secrets_of(const SSL *ssl)
     return SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), index_of_secrets());
 }
 
+/* The session points to its key, which lives as long as the context of `ssl`. */
 static SSL_SESSION *
 session_of(SSL *ssl, const struct tls_secret *secret)
 {
@@ -160,7 +161,7 @@ session_of(SSL *ssl, const struct tls_secret *secret)
         SSL_SESSION_set1_master_key(session, secret->bytes, TLS_SECRET_BYTES) == 1 &&
         SSL_SESSION_set_cipher(session, cipher) == 1 &&
         SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION) == 1 &&
-        SSL_SESSION_set_ex_data(session, index_of_mark(), mark) == 1)
+        SSL_SESSION_set_ex_data(session, index_of_mark(), (void *)(uintptr_t)secret) == 1)
         return session;
     SSL_SESSION_free(session);
     return NULL;
@@ -223,10 +224,28 @@ tls_psk_is_unknown(const SSL *ssl)
     return SSL_get_app_data(ssl) == mark;
 }
 
+static const struct tls_secret *
+find_proven_secret(const SSL *ssl)
+{
+    const SSL_SESSION *session = SSL_get0_session(ssl);
+    return session && SSL_is_init_finished(ssl) && SSL_session_reused(ssl)
+               ? SSL_SESSION_get_ex_data(session, index_of_mark())
+               : NULL;
+}
+
 bool
 tls_psk_is_proven(const SSL *ssl)
 {
-    const SSL_SESSION *session = SSL_get0_session(ssl);
-    return session && SSL_is_init_finished(ssl) && SSL_session_reused(ssl) &&
-           SSL_SESSION_get_ex_data(session, index_of_mark()) == mark;
+    return find_proven_secret(ssl) != NULL;
+}
+
+bool
+tls_psk_is_accepted(const SSL *ssl, const SSL_CTX *ctx)
+{
+    const struct tls_secret  *proven = find_proven_secret(ssl);
+    const struct tls_secrets *s      = SSL_CTX_get_ex_data(ctx, index_of_secrets());
+    for (uint32_t i = 0; proven && s && i < s->count; i++)
+        if (memcmp(s->at[i].name, proven->name, sizeof proven->name) == 0)
+            return true;
+    return false;
 }

@@ -62,6 +62,9 @@ void tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s);
 /* Returns true if the handshake is complete and the other side has proved that it has one of the
  * keys.  It works on both sides of a link. */
 bool tls_psk_is_proven(const SSL *ssl);
+/* Returns true if, moreover, the proven key is one of those of `ctx`, which may be newer than the
+ * connection. */
+bool tls_psk_is_accepted(const SSL *ssl, const SSL_CTX *ctx);
 /* On the accepting side, returns true if the dialling side offered a cluster key that this broker
  * does not have.  Any unknown identity of TLS_SECRET_DIGITS bytes counts as such a key; of several
  * identities, the last that OpenSSL tried decides.  It also works after a failed handshake.

@@ -11,13 +11,16 @@
 #include "server/config/config_marker.h"
 #include "server/config/config_parts.h"
 #include "server/config/config_reload.h"
+#include "server/peers/cut_off.h"
 #include "server/sections/announcements.h"
 #include "server/sections/runner.h"
 #include "server/server_private.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum { LOG_BYTES_MAX = 256 << 10 }; /* further lines are only in the broker's log */
+enum { RELINK_POLL_MS = 20 };
 
 struct waiter {
     uint64_t       conn; /* handle */
@@ -136,8 +139,62 @@ note_line(void *ctx, enum trace_level level, const char *line)
     render(&r->log, STR("}"));
 }
 
-void
-server_reload(struct server *s)
+/* The key file is read even if the options are refused, and a refusal shows only its problem. */
+static void
+note_key_line(void *ctx, enum trace_level level, const char *line)
+{
+    struct reloads *r     = ctx;
+    size_t          bytes = strlen(r->problem);
+    if (bytes > 0)
+        snprintf(r->problem + bytes, sizeof r->problem - bytes, "; but %s", line);
+    note_line(r, level, line);
+}
+
+/* An answer may start the connection's next request, which then waits for another reload. */
+static void
+answer_askers(struct server *s)
+{
+    const struct reload_result result = server_last_reload(s);
+    struct buf                *askers = &s->reloads.askers;
+    for (size_t at = 0; s->life != LIFE_CLOSED && at < askers->n; at += sizeof(struct waiter)) {
+        struct waiter waiter;
+        memcpy(&waiter, buf_str(askers).p + at, sizeof waiter);
+        struct conn *c = pool_find(&s->conns.pool, waiter.conn);
+        if (c && !conn_is_closing(c)) {
+            waiter.answer(c, &result);
+            conn_count_unsent(c);
+        }
+    }
+    buf_reset(askers);
+}
+
+/* Completes the result of the last reload.  The call does nothing if that has been done. */
+static void
+conclude_reload(struct server *s)
+{
+    struct reloads *r = &s->reloads;
+    if (r->log.n == 0 || s->life == LIFE_CLOSED)
+        return;
+    r->log.n--; /* the closing bracket */
+    trace_listen(note_key_line, r);
+    cut_off_report(s);
+    trace_listen(NULL, NULL);
+    render(&r->log, STR("]"));
+    answer_askers(s);
+}
+
+static void
+conclude_if_decided(void *ctx)
+{
+    struct server *s = ctx;
+    if (s->life != LIFE_CLOSED && cut_off_is_undecided(s))
+        loop_timer_set(s->loop, &s->reloads.conclusion, mono_after(server_now(s), RELINK_POLL_MS));
+    else
+        conclude_reload(s);
+}
+
+static void
+run_reload(struct server *s)
 {
     struct reloads *r = &s->reloads;
     r->time           = wall_now();
@@ -149,9 +206,20 @@ server_reload(struct server *s)
     tls_authorities_forget_system();
     reload_options(s);
     s->engine->discover(s, true);
+    trace_listen(note_key_line, r);
+    key_secret_on_reload(s);
     trace_listen(NULL, NULL);
-    notify_supervisor(NOTICE_READY);
     render(&r->log, STR("]"));
+    cut_off_begin(s); /* the result leaves out the members that link again */
+    notify_supervisor(NOTICE_READY);
+}
+
+void
+server_reload(struct server *s)
+{
+    conclude_reload(s);
+    run_reload(s);
+    conclude_if_decided(s);
 }
 
 struct reload_result
@@ -168,27 +236,19 @@ server_count_kept_settings(const struct server *s)
 
 /* ---- clients that ask for a reload ---- */
 
-/* An answer may start the connection's next request, which then waits for another reload. */
 static void
 on_reload_due(void *ctx)
 {
-    struct server *s       = ctx;
-    struct buf     waiters = s->reloads.waiters;
-    buf_init(&s->reloads.waiters, 0);
-    if (s->life != LIFE_CLOSED)
-        server_reload(s);
-    s->reloads.shrinks_statistics     = false;
-    const struct reload_result result = server_last_reload(s);
-    for (size_t at = 0; s->life != LIFE_CLOSED && at < waiters.n; at += sizeof(struct waiter)) {
-        struct waiter waiter;
-        memcpy(&waiter, buf_str(&waiters).p + at, sizeof waiter);
-        struct conn *c = pool_find(&s->conns.pool, waiter.conn);
-        if (c && !conn_is_closing(c)) {
-            waiter.answer(c, &result);
-            conn_count_unsent(c);
-        }
-    }
-    buf_fini(&waiters);
+    struct server  *s = ctx;
+    struct reloads *r = &s->reloads;
+    conclude_reload(s);
+    if (s->life == LIFE_CLOSED || r->waiters.n == 0)
+        return;
+    render(&r->askers, buf_str(&r->waiters));
+    buf_reset(&r->waiters);
+    run_reload(s);
+    r->shrinks_statistics = false;
+    conclude_if_decided(s);
 }
 
 /* A reload changes the policies and the options of connections, so it cannot run inside one. */
@@ -205,8 +265,10 @@ server_ask_for_reload(struct conn *c, bool shrinks_statistics, reload_answer *an
 void
 reloads_init(struct server *s)
 {
-    s->reloads.timer = (struct loop_timer){.fire = on_reload_due, .ctx = s};
+    s->reloads.timer      = (struct loop_timer){.fire = on_reload_due, .ctx = s};
+    s->reloads.conclusion = (struct loop_timer){.fire = conclude_if_decided, .ctx = s};
     buf_init(&s->reloads.waiters, 0);
+    buf_init(&s->reloads.askers, 0);
     buf_init(&s->reloads.log, 0);
 }
 
@@ -214,6 +276,7 @@ void
 reloads_fini(struct reloads *r)
 {
     buf_fini(&r->waiters);
+    buf_fini(&r->askers);
     buf_fini(&r->log);
 }
 

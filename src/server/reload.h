@@ -4,7 +4,8 @@
  * again, so that a mistake in the file does not keep a renewed certificate out.
  *
  * The result of a reload is what it has logged: each module reports its own trouble, and the first
- * error marks the reload as refused. */
+ * error marks the reload as refused.  If the reload has closed links, its result is complete only
+ * when it is known which members it has cut off (peers/cut_off.h). */
 #ifndef SERVER_RELOAD_H
 #define SERVER_RELOAD_H
 
@@ -18,10 +19,12 @@ struct reloads {
     struct buf        waiters;            /* an array of struct waiter */
     bool              shrinks_statistics; /* one of the waiters confirms lowered limits */
     /* of the last reload */
-    struct wall time;
-    char        problem[1024];
-    struct buf  log;
-    uint32_t    kept_count;
+    struct loop_timer conclusion; /* set until its result is complete */
+    struct buf        askers;     /* the waiters that get this result */
+    struct wall       time;
+    char              problem[1024];
+    struct buf        log;
+    uint32_t          kept_count;
 };
 
 void reloads_init(struct server *s);

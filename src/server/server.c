@@ -293,6 +293,7 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
+        key_secret_turn(s);
         LAYERS_EACH (l, s, turn)
             l->turn(s);
         mqtt_server_turn(s->mqtt);
@@ -720,6 +721,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
         server_free(s);
         return e;
     }
+    key_secret_review(s);
     access_load_issuers(s);
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);

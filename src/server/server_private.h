@@ -17,6 +17,7 @@
 #include "server/life.h"
 #include "server/lifecycle.h"
 #include "server/rates.h"
+#include "server/key_secret.h"
 #include "server/reload.h"
 #include "server/server.h"
 
@@ -78,6 +79,7 @@ struct server {
     struct server_counters counters;
     struct rates           rates;
     struct reloads         reloads;
+    struct key_secret      key_secret;
     struct list            connectors; /* of struct connector */
     struct alarm_topics    alarms;
     struct memory_budget   memory;

@@ -1,7 +1,6 @@
 #include "server/conn/certificates.h"
 
 #include "base/trace.h"
-#include "front/key_hash.h"
 #include "front/refusal.h"
 #include "io/clock.h"
 #include "server/server_private.h"
@@ -135,7 +134,6 @@ server_load_tls(struct server *s, struct buf *problem)
     if (s->conns.tls)
         start_sweep(s);
     tls_keys_free(s->conns.tls);
-    key_hash_set_secret(tls_keys_derived_secret(keys));
     s->conns.tls                      = keys;
     s->conns.tls_watch.cert_warned_at = s->conns.tls_watch.crl_warned_at = (struct mono){0};
     return ERR_OK;

@@ -79,7 +79,7 @@ conn_admit_first_bytes(struct conn *c, struct str in)
                                  "the client has sent a PROXY header; if it is your proxy, give it "
                                  "a [listener] with proxy-protocol = yes");
     if (c->policy->requires_certificate && sock_has_tls(c->sock) && !server_trusts_client(c) &&
-        !sock_is_of_cluster(c->sock))
+        !sock_has_present_key(c->sock, c->server->conns.tls))
         return refuse_connection(
             c, "certificate_required",
             "the client has shown no certificate, which tls-client-required demands; give it one "

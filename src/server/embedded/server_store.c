@@ -376,6 +376,7 @@ server_on_tend(void *ctx)
         submit_tick(s);
     server_review_disk(s);
     server_tick_tls(s);
+    key_secret_review(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);

@@ -51,7 +51,8 @@ static const uint8_t allowed[PEER_STATE_COUNT] = {
 struct peer {
     enum peer_state state;
     bool            dialled;
-    struct addr     addr; /* dialled: whom */
+    struct addr     addr;      /* dialled: whom */
+    struct addr     announced; /* in its HELLO */
     uint32_t        link;
     size_t          head_seen;
     struct buf      in;      /* bytes of a head or a frame that is not whole */
@@ -115,6 +116,40 @@ open_link(struct conn *c, uint32_t link)
     sock_set_peer(c->sock, PEER_TIMEOUT_MS);
     conn_deadline(c, MONO_NEVER);
     server_step(s, &fact);
+}
+
+/* ---- cluster keys ---- */
+
+/* A handshake uses the keys that the broker had when it began, so its result is not enough. */
+static bool
+is_trusted(const struct conn *c)
+{
+    const struct server *s = c->server;
+    return sock_is_of_cluster(c->sock) ? sock_has_present_key(c->sock, s->conns.tls)
+                                       : !config_demands_key(s->config);
+}
+
+bool
+peer_close_if_untrusted(struct server *s, uint32_t link, struct addr *announced)
+{
+    struct conn *c = s->peers->link[link];
+    if (!c || is_trusted(c))
+        return false;
+    *announced = ((const struct peer *)c->state)->announced;
+    conn_close(c); /* not conn_finish(), which would still send it what is queued */
+    return true;
+}
+
+bool
+peer_is_linked(const struct server *s, const struct addr *announced)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+        const struct conn *c = s->peers->link[i];
+        const struct peer *p = c && !conn_is_closing(c) ? c->state : NULL;
+        if (p && addr_cmp(&p->announced, announced) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* ---- what comes ---- */
@@ -189,6 +224,7 @@ take_frame(struct peer *p, struct wire_scratch *s, struct frame *frame)
 {
     if (frame->kind == FRAME_HELLO) {
         p->greeted      = true;
+        p->announced    = frame->hello.addr;
         p->queue.slices = frame->hello.capabilities & CAN_PART;
         p->obeys        = frame->hello.capabilities & CAN_USERS;
         p->denies       = frame->hello.capabilities & CAN_DENY;
@@ -308,6 +344,10 @@ take_answer(struct conn *c)
     }
     if (r.status != 101 || !str_eq_nocase(r.upgrade, STR(PEER_PROTOCOL))) {
         tracef(TRACE_DEBUG, "no link: the other side answered with status %d", r.status);
+        return ERR_PROTO;
+    }
+    if (!is_trusted(c)) {
+        tracef(TRACE_DEBUG, "no link: the cluster keys have changed since the dial");
         return ERR_PROTO;
     }
     uint32_t link = free_link(c->server);
@@ -522,8 +562,7 @@ server_become_peer(struct conn *c, struct str rest)
 {
     struct server *s    = c->server;
     uint32_t       link = free_link(s);
-    if (s->config->cluster_key[0] != '\0' && !s->config->cluster_key_optional &&
-        !sock_is_of_cluster(c->sock))
+    if (!is_trusted(c))
         return refuse_keyless(
             c, STR("this cluster has a key: set cluster-key at your broker, too"),
             "it came without the key of this cluster: set the same cluster-key there");

@@ -9,6 +9,7 @@
 #include "codec/wire.h"
 #include "server/config/peers_file.h"
 #include "server/core_access.h"
+#include "server/peers/cut_off.h"
 #include "server/peers/refusals.h"
 #include "server/server_private.h"
 
@@ -48,6 +49,7 @@ struct peers {
 
     struct inquiries *inquiries;
     struct refusals   refusals;
+    struct cut_off    cut_off;
 
     struct addr dial_failed[LINKS_MAX]; /* failed dials that wait for peer_dials_failed() */
     uint32_t    dial_failed_count;
@@ -125,6 +127,13 @@ void peer_send(struct server *s, uint32_t link, const struct frame *frame);
  * FACT_LINK_CLOSED, and only then is the link free.  `link` is an index into peers.link (CHECK); a
  * free link is ignored. */
 void peer_close(struct server *s, uint32_t link);
+/* Closes the link at once if it rests on a cluster key that the broker no longer has, or on none
+ * although the broker now demands one.  It then returns true, and sets *announced to the address in
+ * the link's HELLO, or to zeros.  A connection that is not a link yet gets the same check when it
+ * becomes one. */
+bool peer_close_if_untrusted(struct server *s, uint32_t link, struct addr *announced);
+/* Returns true if a link that is not closing has had a HELLO with this address. */
+bool peer_is_linked(const struct server *s, const struct addr *announced);
 /* Gives core a FACT_DIAL_FAILED for each dial that peer_dial() has kept.  The server calls it in
  * each turn.  It must not be called while effects are being carried out (CHECK). */
 void peer_dials_failed(struct server *s);

@@ -42,6 +42,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_RELEASE]   = SECTION_RECORDS "release/",
     [SECTION_UPGRADED]  = SECTION_RECORDS "upgraded/",
     [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
+    [SECTION_KEY_HASH]  = SECTION_RECORDS "key-hash/",
 };
 
 #define RECORD_OF(node) LIST_OF(node, struct section_record, link)
@@ -224,6 +225,10 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_AUTOMATON:
         if (s->sections->on_automaton)
             s->sections->on_automaton(s, r->id);
+        break;
+    case SECTION_KEY_HASH:
+        if (s->life != LIFE_STARTING)
+            key_secret_review(s);
         break;
     case SECTION_CLUSTER:
     case SECTION_POSTED:

@@ -17,6 +17,7 @@
  *     section/release/HASH   the release of a member (older.h)
  *     section/upgraded/HASH  the same, for brokers that run 0.4.0
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
+ *     section/key-hash/ID    the secret of `key_hash` (server/key_secret.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
  * A write takes effect in memory at once.  The module publishes it when the log can take it, in the
@@ -51,6 +52,7 @@ enum section_record_kind {
     SECTION_RELEASE,
     SECTION_UPGRADED,
     SECTION_AUTOMATON,
+    SECTION_KEY_HASH,
     SECTION_RECORD_KINDS
 };
 

@@ -60,4 +60,4 @@ def test_both_sides_write_while_one_is_older(cluster):
 
     hooks.write(cluster, "cluster.key", "02" * 32 + "\n" + "01" * 32 + "\n")
     new.restart()
-    assert read(new, "order")[0]["key_hash"] != key_hash
+    assert read(new, "order")[0]["key_hash"] == key_hash
