@@ -26,6 +26,7 @@
 #include "server/sections/sections.h"
 #include "server/server_notify.h"
 #include "server/peers/server_take.h"
+#include "server/sole_copies.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -762,6 +763,7 @@ server_free(struct server *s)
     LAYERS_EACH (l, s, stop)
         l->stop(s);
     s->engine->stop_threads(s);
+    sole_copies_log(s);
     LAYERS_EACH (l, s, close)
         l->close(s);
     access_stop(s->access);

@@ -186,6 +186,10 @@ typedef void store_header_visitor(void *ctx, uint64_t lsn, const struct msg *m, 
 MUST_USE enum err store_find_headers(struct store *s, const struct header_search *search,
                                      store_header_visitor *visit, void *ctx);
 
+/* Counts the messages that follow `after` in its stream, up to `most`, without the broker's own
+ * records and events.  Returns 0 if the file cannot be read. */
+uint64_t store_count_after(struct store *s, struct mark after, uint64_t most);
+
 MUST_USE enum err store_reader_open(struct store_reader **reader, const struct store *s);
 void              store_reader_close(struct store_reader *r);
 /* What is damaged stands in the page, in the place of what was there; CORRUPT: the file is, so

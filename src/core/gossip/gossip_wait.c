@@ -87,6 +87,8 @@ wait_lost(struct gossip *g, struct stream *s, uint32_t member, struct mono now)
     uint64_t had     = s->known[member];
     s->known[member] = s->known_deferred[member] = 0;
     uint64_t is_shown                            = stream_shown(s);
+    if (had > s->once_known)
+        s->once_known = had;
     if (had <= is_shown)
         return;
     s->lost = now;

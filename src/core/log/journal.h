@@ -55,7 +55,8 @@ struct stream {
     uint64_t    known_floor[MEMBERS_MAX]; /* ... and what is gone there */
     uint64_t    known_gap[MEMBERS_MAX];   /* ... up to where some of it may be */
     /* the rest */
-    uint64_t          urgent; /* all visible messages above this seq were deferred */
+    uint64_t          once_known; /* the highest value that `known` has lost with a link */
+    uint64_t          urgent;     /* all visible messages above this seq were deferred */
     uint32_t          known_deferred[MEMBERS_MAX]; /* so many of `known` are not durable there */
     struct hash128    held_chain, visible_chain;
     uint64_t          held_stamp, visible_stamp; /* lamport at that seq */

@@ -1,5 +1,5 @@
 /* store_local_state.c - writes and loads the table `notes` (store_local_state.h).  It also has the
- * search of the log by headers, which runs at a start, too. */
+ * searches of the log that run at a start or a stop. */
 #include "store/records/store_local_state.h"
 
 #include "base/trace.h"
@@ -92,4 +92,27 @@ store_find_headers(struct store *s, const struct header_search *search, store_he
     }
     sqlite3_finalize(q);
     return e;
+}
+
+static const char after_mark[] =
+    "SELECT count(*) FROM (SELECT 1 FROM messages m CROSS JOIN topics t ON t.id = m.topic"
+    " WHERE m.lsn >= coalesce((SELECT lsn FROM batches WHERE stream = ?1 AND first <= ?2 + 1"
+    "  ORDER BY first DESC LIMIT 1), (SELECT lsn FROM batches WHERE stream = ?1 ORDER BY first))"
+    " AND m.stream = ?1 AND m.seq > ?2 AND m.flags & 8 = 0"
+    " AND t.name NOT GLOB '$hearsay/*' AND t.name NOT GLOB '$SYS/*' LIMIT ?3)";
+
+uint64_t
+store_count_after(struct store *s, struct mark after, uint64_t most)
+{
+    sqlite3_stmt *q     = NULL;
+    enum err      e     = sql_prepare(s->db, after_mark, &q);
+    uint64_t      count = 0;
+    if (e == ERR_OK) {
+        sql_bind_u64(q, 1, after.stream);
+        sql_bind_u64(q, 2, after.seq);
+        sql_bind_u64(q, 3, most);
+        count = sql_next(s->db, q, &e) ? sql_u64(q, 0) : 0;
+    }
+    sqlite3_finalize(q);
+    return count;
 }
