@@ -92,10 +92,21 @@ add_warnings(struct buf *lines, const struct view *group)
     }
 }
 
+static void
+note_removed_letters(struct buf *lines, const struct view *group)
+{
+    unsigned long long count = view_count(group, "dead_removed");
+    if (count == 0)
+        return;
+    view_show_member(lines, "The work group ", group, "group");
+    buf_sayf(lines, " has lost %llu dead letter%s to retention or deletion.\n", count,
+             count == 1 ? "" : "s");
+}
+
 void
 cli_print_groups(struct str items)
 {
-    struct buf        table = {0}, warnings = {0};
+    struct buf        table = {0}, warnings = {0}, notes = {0};
     struct str       *sorted = NULL;
     size_t            count  = 0;
     struct json_value item;
@@ -111,10 +122,14 @@ cli_print_groups(struct str items)
             continue;
         add_row(&table, sorted[i], &group);
         add_warnings(&warnings, &group);
+        note_removed_letters(&notes, &group);
     }
     table_print(buf_str(&table), group_column, sizeof group_column / sizeof *group_column);
     if (warnings.n > 0)
         printf("%.*s", STR_ARG(buf_str(&warnings)));
+    if (notes.n > 0 && fflush(stdout) == 0)
+        fprintf(stderr, "%.*s", STR_ARG(buf_str(&notes)));
+    buf_fini(&notes);
     buf_fini(&table);
     buf_fini(&warnings);
     mem_free(sorted);
@@ -259,6 +274,11 @@ run_verb(struct hearsay *h, const struct options *o, const struct verb *v)
     if (status != HEARSAY_OK)
         return report_failed_verb(NAME, h, status, v->name);
     cli_sayf(o, "%s is %s\n", group, v->result);
+    unsigned long long skipped = view_count(&answer, "skipped");
+    if (view_get(&answer, "skipped"))
+        cli_sayf(o, "that has skipped %s%llu unfinished job%s; rewind further back to run %s\n",
+                 view_get(&answer, "counting") ? "at least " : "", skipped, skipped == 1 ? "" : "s",
+                 skipped == 1 ? "it" : "them");
     return EXIT_OK;
 }
 

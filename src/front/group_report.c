@@ -1,5 +1,6 @@
 #include "front/group_report.h"
 
+#include "core/groups/groups_creations.h"
 #include "core/groups/groups_letters.h"
 #include "core/types/types_text.h"
 #include "front/groups.h"
@@ -10,9 +11,10 @@
 #include <stdio.h>
 
 const char *const group_warning_name[GROUP_WARNINGS] = {
-    [GROUP_WARNING_LOST] = "lost",   [GROUP_WARNING_RETENTION] = "retention",
-    [GROUP_WARNING_LIMIT] = "limit", [GROUP_WARNING_DEAD] = "dead",
-    [GROUP_WARNING_LATE] = "late",
+    [GROUP_WARNING_LOST] = "lost",           [GROUP_WARNING_RETENTION] = "retention",
+    [GROUP_WARNING_LIMIT] = "limit",         [GROUP_WARNING_DEAD] = "dead",
+    [GROUP_WARNING_LATE] = "late",           [GROUP_WARNING_DEAD_RETENTION] = "dead_retention",
+    [GROUP_WARNING_TOPICS] = "other_topics", [GROUP_WARNING_SKIPPED] = "skipped",
 };
 
 bool
@@ -30,7 +32,14 @@ group_has_figures(const struct group *g)
 bool
 group_has_warning(const struct group *g, enum group_warning w)
 {
-    return group_status(g)->warnings >> w & 1;
+    return (group_status(g)->warnings | group_creation_warnings(g)) >> w & 1;
+}
+
+bool
+group_warning_raises_alarm(const struct group *g, enum group_warning w)
+{
+    return w < GROUP_WARNING_DEAD_RETENTION ||
+           (w == GROUP_WARNING_DEAD_RETENTION && group_options_of(g)->alarm_dead);
 }
 
 uint64_t
@@ -82,6 +91,22 @@ group_report_warning(const struct group *g, enum group_warning w,
         snprintf(rest, room, "has a job that has waited for more than %llu s: %s",
                  (unsigned long long)group_options_of(g)->alarm_after_ms / 1000,
                  group_is_paused(g) ? "resume the group" : "check its workers");
+        break;
+    case GROUP_WARNING_DEAD_RETENTION:
+        snprintf(rest, room,
+                 "will soon lose dead letters to retention: run 'hearsay groups retry %.*s', or "
+                 "raise retention and retention-bytes",
+                 STR_ARG(group_name(g)));
+        break;
+    case GROUP_WARNING_TOPICS:
+        snprintf(rest, room,
+                 "was created twice with different topics, and keeps those of the first creation: "
+                 "give the other topics a group of their own");
+        break;
+    case GROUP_WARNING_SKIPPED:
+        snprintf(rest, room,
+                 "was created twice, and the later start has skipped jobs: rewind the group to run "
+                 "them, which also repeats finished jobs");
         break;
     case GROUP_WARNINGS:
         break;
@@ -139,6 +164,7 @@ render_counts(const struct group *g, struct buf *out)
     render_string_or_null(out, "oldest", str_of(s->oldest_ms != 0 ? time : ""));
     render_count(out, "waiting", group_waiting_count(g));
     render_count(out, "retrying", s->retrying);
+    render_count(out, "dead_removed", s->dead_removed);
     if (s->is_counting)
         render(out, STR(",\"counting\":true"));
 }

@@ -17,6 +17,7 @@ bool group_is_job_queue(const struct group *g);
 /* Returns whether the coordinator has reported complete figures. */
 bool     group_has_figures(const struct group *g);
 bool     group_has_warning(const struct group *g, enum group_warning w);
+bool     group_warning_raises_alarm(const struct group *g, enum group_warning w);
 uint64_t group_waiting_count(const struct group *g);
 /* Returns 0 if no job is unfinished. */
 uint64_t group_oldest_age_ms(const struct group *g, struct wall now);

@@ -2,6 +2,7 @@
 
 #include "base/digits.h"
 #include "base/text.h"
+#include "base/trace.h"
 #include "base/when.h"
 #include "core/topics/filter.h"
 #include "core/groups/groups_letters.h"
@@ -477,9 +478,10 @@ define_group(struct conn *c, const struct group_request *request, struct buf *ou
     return e;
 }
 
+/* A preview only counts. */
 static enum err
 rewind_group(struct conn *c, const struct group *g, const struct group_request *request,
-             struct group_refusal *refusal, uint64_t ref)
+             bool is_preview, struct buf *out, struct group_refusal *refusal, uint64_t ref)
 {
     struct group_definition made = {.name        = group_name(g),
                                     .filter      = group_filter(g),
@@ -492,13 +494,29 @@ rewind_group(struct conn *c, const struct group *g, const struct group_request *
     }
     if (!read_start(conn_server(c), request, &made, refusal) || !check_releases(c, refusal))
         return ERR_INVALID;
-    return server_define_group(c, &made, ref);
+    struct group_skipped skipped;
+    if (!server_count_skipped(c, g, &made, &skipped))
+        return ERR_BUSY;
+    render(out, is_preview ? STR(",\"rewound\":false") : STR(",\"rewound\":true"));
+    if (skipped.count > 0 || skipped.is_partial || is_preview)
+        render_count(out, "skipped", skipped.count);
+    if (skipped.is_partial)
+        render(out, STR(",\"counting\":true"));
+    enum err e = is_preview ? ERR_NOTFOUND : server_define_group(c, &made, ref);
+    if (e != ERR_BUSY)
+        server_end_count(c);
+    if (e == ERR_OK && skipped.count > 0)
+        tracef(TRACE_INFO, "work group %.*s: a rewind skips %s%llu unfinished job%s",
+               STR_ARG(made.name), skipped.is_partial ? "at least " : "",
+               (unsigned long long)skipped.count, skipped.count == 1 ? "" : "s");
+    return e;
 }
 
 bool
 group_request_is_change_verb(struct str verb)
 {
-    return str_eq(verb, STR("pause")) || str_eq(verb, STR("resume")) || str_eq(verb, STR("rewind"));
+    return str_eq(verb, STR("pause")) || str_eq(verb, STR("resume")) ||
+           str_eq(verb, STR("rewind")) || str_eq(verb, STR("preview-rewind"));
 }
 
 enum err
@@ -513,10 +531,9 @@ group_request_change(struct conn *c, struct str verb, const struct group_request
     bool                pauses = str_eq(verb, STR("pause"));
     if (!g || (pauses && !check_releases(c, refusal)))
         return ERR_INVALID;
-    if (str_eq(verb, STR("rewind"))) {
-        render(out, STR(",\"rewound\":true"));
-        return rewind_group(c, g, request, refusal, ref);
-    }
+    bool is_preview = str_eq(verb, STR("preview-rewind"));
+    if (is_preview || str_eq(verb, STR("rewind")))
+        return rewind_group(c, g, request, is_preview, out, refusal, ref);
     render_paused(pauses, out);
     return server_pause_group(c, g, pauses, ref);
 }

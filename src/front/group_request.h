@@ -97,7 +97,7 @@ void group_request_render_workers(const struct group_workers *workers, struct bu
 bool group_request_accepts(const struct server *s, struct str name, enum group_parameter p,
                            struct str value);
 
-/* Returns true if `verb` is "pause", "resume" or "rewind". */
+/* Returns true if `verb` is "pause", "resume", "rewind" or "preview-rewind". */
 bool group_request_is_change_verb(struct str verb);
 
 /* Carries out such a verb.  With an empty verb, it creates the group, or changes the options that
@@ -107,7 +107,7 @@ bool group_request_is_change_verb(struct str verb);
  *
  *   OK        The record was published, and the server will call the front's answer(ref).
  *             The change takes effect only when the record is stored.
- *   NOTFOUND  The group already has these options.  This is a success, but no callback follows.
+ *   NOTFOUND  Nothing has to change.  This is a success, but no callback follows.
  *   INVALID   The request is refused with *refusal.
  *
  * Other errors, including BUSY, are those of server_publish(), and do not fill *refusal. */

@@ -69,6 +69,16 @@ uint64_t server_group_owner(const struct conn *c);
 MUST_USE enum err server_define_group(struct conn *c, const struct group_definition *made,
                                       uint64_t ref);
 
+struct group_skipped {
+    uint64_t count;
+    bool     is_partial; /* the count has taken too long, and may be too low */
+};
+/* Counts the unfinished jobs that this rewind would skip.  If the function returns false, the front
+ * asks again after resume().  It calls server_end_count() when it answers the request. */
+bool server_count_skipped(struct conn *c, const struct group *g,
+                          const struct group_definition *rewind, struct group_skipped *skipped);
+void server_end_count(struct conn *c);
+
 /* Publishes the record that pauses or resumes the group, with the same results. */
 MUST_USE enum err server_pause_group(struct conn *c, const struct group *g, bool pauses,
                                      uint64_t ref);

@@ -19,6 +19,8 @@ const rewindProblem = findAs("rewind-problem", HTMLElement);
 /** @typedef {{group: string, paused?: boolean, hook?: boolean}} Group */
 /** @type {Group} */
 let shown = {group: ""};
+/** The start whose skipped jobs the open dialog has named. */
+let warnedOf = "";
 
 /**
  * Makes the buttons act on this group.
@@ -39,7 +41,7 @@ export function offerActions(group) {
  * @param {string} call
  * @param {HTMLButtonElement} button
  * @param {HTMLElement} said gets the reason for a failure
- * @returns {Promise<{paused: boolean, retried: number} | undefined>}
+ * @returns {Promise<{paused: boolean, retried: number, skipped?: number, counting?: boolean} | undefined>}
  */
 async function post(call, button, said) {
   const name = shown.group;
@@ -68,9 +70,19 @@ retry.addEventListener("click", async () => {
   if (answer) deadSaid.textContent = `Retried ${many(answer.retried, "dead letter")}.`;
 });
 
+function forgetWarning() {
+  warnedOf = rewindProblem.textContent = "";
+  rewind.textContent = "Rewind";
+}
+
+/** @param {{skipped?: number, counting?: boolean}} answer */
+const skippedJobs = answer => (answer.counting ? "at least " : "") + many(answer.skipped ?? 0, "unfinished job");
+
+dialog.addEventListener("input", forgetWarning);
+
 findAs("group-rewind", HTMLButtonElement).addEventListener("click", () => {
   findAs("rewind-title", HTMLElement).textContent = `Rewind “${shown.group}”?`;
-  rewindProblem.textContent = "";
+  forgetWarning();
   dialog.showModal();
 });
 
@@ -79,7 +91,21 @@ start.addEventListener("change", () => (time.disabled = start.value !== "time"))
 dialog.addEventListener("submit", async event => {
   event.preventDefault();
   const to = time.disabled ? start.value : new Date(time.value).toISOString();
-  if (!(await post(`rewind?start=${encodeURIComponent(to)}`, rewind, rewindProblem))) return;
+  const query = `?start=${encodeURIComponent(to)}`;
+  if (to !== "earliest" && to !== warnedOf) {
+    const preview = await post(`preview-rewind${query}`, rewind, rewindProblem);
+    if (!preview || !dialog.open) return;
+    if (preview.skipped || preview.counting) {
+      warnedOf = to;
+      rewindProblem.textContent = `This skips ${skippedJobs(preview)}. Rewind anyway?`;
+      rewind.textContent = "Rewind anyway";
+      return;
+    }
+  }
+  const answer = await post(`rewind${query}`, rewind, rewindProblem);
+  if (!answer) return;
   dialog.close();
-  groupSaid.textContent = "The group is rewound.";
+  groupSaid.textContent = answer.skipped
+    ? `The group is rewound, and has skipped ${skippedJobs(answer)}.`
+    : "The group is rewound.";
 });

@@ -44,7 +44,8 @@ async function paintGroup(name, signal) {
   }
   shown = find("group-name").textContent = name;
   find("group-facts").textContent = [topicsOf(group), group.hook ? "belongs to a hook" : `lease of ${duration(group.lease_ms / 1000)}`, many(group.attempts, "attempt"),
-    group.ordered_by > 0 && `ordered by ${many(group.ordered_by, "level")}`].filter(Boolean).join(" · ");
+    group.ordered_by > 0 && `ordered by ${many(group.ordered_by, "level")}`,
+    group.dead_removed > 0 && `${many(group.dead_removed, "dead letter")} lost to retention or deletion`].filter(Boolean).join(" · ");
   find("group-warnings").textContent = (group.warnings ?? []).map(warning => warning.text).join("\n");
   offerActions(group);
   fillTable(find("worker-list"), workers.map(worker => [worker.worker, worker.broker, count(worker.messages), dateAndTime(worker.since)]));

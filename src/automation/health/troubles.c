@@ -256,7 +256,8 @@ check_groups(struct troubles *t, const struct server *s)
     }
     for (const struct group *g; (g = groups_next(server_groups(s), &at));)
         for (enum group_warning w = 0; w < GROUP_WARNINGS; w++) {
-            if (group_has_figures(g) && !group_has_warning(g, w))
+            if (!group_warning_raises_alarm(g, w) ||
+                (group_has_figures(g) && !group_has_warning(g, w)))
                 continue;
             snprintf(name, sizeof name, "%.*s", STR_ARG(group_name(g)));
             const struct subject subject =

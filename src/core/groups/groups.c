@@ -35,6 +35,7 @@ static void
 free_group(struct group *g)
 {
     group_clear(g);
+    creations_free(g);
     while (!list_is_empty(&g->waiters))
         group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
     map_fini(&g->items);

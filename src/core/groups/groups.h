@@ -180,16 +180,17 @@ uint64_t *group_ref(struct group *g);
 /* The figures of a group for the whole cluster.  The dispatcher sends them to all reachable brokers
  * once a second. */
 struct group_status {
-    uint64_t backlog;     /* messages that are not done */
-    uint64_t leased;      /* messages that workers hold */
-    uint64_t waiting;     /* further messages that workers are asking for */
-    uint64_t retrying;    /* messages that wait for a further attempt */
-    uint64_t dead;        /* dead letters that nobody has retried */
-    uint64_t removed;     /* messages lost to retention, expiry or deletion */
-    uint64_t warnings;    /* see groups_figures.h */
-    bool     is_counting; /* the dispatcher is still reading the log, so figures may be too low */
-    int64_t  oldest_ms;   /* wall-clock publish time of the oldest open message; 0: none */
-    uint64_t known;       /* 0: no status has arrived yet */
+    uint64_t backlog;      /* messages that are not done */
+    uint64_t leased;       /* messages that workers hold */
+    uint64_t waiting;      /* further messages that workers are asking for */
+    uint64_t retrying;     /* messages that wait for a further attempt */
+    uint64_t dead;         /* dead letters that nobody has retried */
+    uint64_t removed;      /* messages lost to retention, expiry or deletion */
+    uint64_t dead_removed; /* dead letters that were lost in the same ways, without a retry */
+    uint64_t warnings;     /* see groups_figures.h */
+    bool     is_counting;  /* the dispatcher is still reading the log, so figures may be too low */
+    int64_t  oldest_ms;    /* wall-clock publish time of the oldest open message; 0: none */
+    uint64_t known;        /* 0: no status has arrived yet */
     struct mono arrived_at;
 };
 /* Returns the status that this broker received last, borrowed from the group.  All fields are 0
@@ -442,6 +443,8 @@ uint32_t group_wanted_count(const struct group *g);
  * grants them. */
 void group_on_message(struct group *g, struct mark m, struct wall published, struct str topic,
                       uint64_t lsn);
+/* Returns true if `m` is done, or a worker holds it.  Its expiry then is no loss. */
+bool group_is_done_or_held(const struct group *g, struct mark m);
 /* Adds `messages` to the backlog.  It is the number of messages that the counting reader has found
  * since the last call. */
 void group_add_backlog(struct group *g, uint64_t messages);

@@ -680,3 +680,10 @@ group_on_message(struct group *g, struct mark m, struct wall published, struct s
     dispatcher_update_state(g, it);
     g->changes += g->options.ordered_by > 0; /* only ordered snapshots must list it */
 }
+
+bool
+group_is_done_or_held(const struct group *g, struct mark m)
+{
+    const struct group_item *it = group_item(g, m);
+    return it ? it->done || it->state == ITEM_HELD : vector_has(&g->seen, m);
+}

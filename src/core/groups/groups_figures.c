@@ -66,6 +66,26 @@ is_ahead_of_reader(const struct group *g, const struct group_item *it)
     return !it->is_read && !vector_has(&g->seen, it->mark);
 }
 
+void
+group_pass_settled(struct group *g, const struct vector *counted, const struct vector *left)
+{
+    struct group_tally *t = &g->figures.tally;
+    if (g->unread_backlog <= 0)
+        return;
+    LIST_EACH(in, &g->item)
+    {
+        struct group_item *it    = LIST_OF(in, struct group_item, all);
+        uint64_t           first = vector_seq(counted, it->mark.stream);
+        uint64_t           kept  = vector_seq(left, it->mark.stream);
+        if (!is_ahead_of_reader(g, it) || !group_is_done_or_held(g, it->mark) || first == 0 ||
+            it->mark.seq < first || (kept != 0 && it->mark.seq >= kept) || g->unread_backlog == 0)
+            continue;
+        it->is_read = true;
+        g->unread_backlog--;
+        t->passed += t->passed >= 0;
+    }
+}
+
 /* A missing job that is held counts as open, because its holder reports the loss. */
 struct group_summary
 group_summarize(const struct group *g)
@@ -216,6 +236,9 @@ figures_on_record(struct groups *gs, const struct record *r)
         !group_parse_number(&body, &s.reported) || !group_parse_number(&body, &s.lost_ms) ||
         !group_parse_number(&body, &s.backlog) || !group_parse_number(&body, &s.progress))
         return;
+    group_parse_number(&body, &s.letters);
+    group_parse_number(&body, &s.newest_letter_ms);
+    group_parse_number(&body, &s.removed_letters);
     struct group *g = groups_by_id(gs, id);
     if (r->lamport <= g->figures.stored_lamport)
         return;
@@ -239,6 +262,43 @@ group_erase_figures(const struct group *g, struct buf *headers)
     return g->figures.stored_lamport != 0;
 }
 
+static void
+put_figures(const struct group *g, const struct group_stored_figures *s, struct buf *headers,
+            struct buf *body)
+{
+    const uint64_t numbers[] = {s->generation,       s->writer,         s->removed,  s->reported,
+                                s->lost_ms,          s->backlog,        s->progress, s->letters,
+                                s->newest_letter_ms, s->removed_letters};
+    put_key(g, headers);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        group_put_number(body, numbers[i]);
+}
+
+void
+figures_write_losses(const struct group *g, uint64_t generation, uint64_t more, struct buf *headers,
+                     struct buf *body)
+{
+    struct group_stored_figures s = find_stored(g);
+    s.generation                  = generation;
+    s.writer = s.backlog = 0;
+    s.removed            = larger(s.removed, g->status.removed) + more;
+    put_figures(g, &s, headers, body);
+}
+
+/* A count that keeps rising is stored only when a loss or a stop is near. */
+static bool
+are_letters_due(const struct group *g, const struct group_review *review)
+{
+    const struct group_stored_figures stored  = letters_find_stored(g);
+    const struct group_letters       *letters = &g->letters;
+    bool is_calm = review->now.ms - letters->newest.ms > STORE_S * 1000;
+    if (g->all->is_in_letter_pass || group_needs_letter_pass(g) || group_ledger(g))
+        return false;
+    return letters->removed > stored.removed_letters ||
+           (letters->count != stored.letters &&
+            (is_calm || review->is_last || review->is_letter_near_retention));
+}
+
 static bool
 write_if_due(const struct group *g, const struct group_review *review, struct buf *headers,
              struct buf *body)
@@ -256,13 +316,24 @@ write_if_due(const struct group *g, const struct group_review *review, struct bu
         is_still && sum->backlog > sum->retrying ? sum->backlog + sum->removed_open : 0;
     bool is_backlog_due =
         backlog > before && (before == 0 || review->is_last || t->still_s % STORE_S == 0);
-    if (removed == stored.removed && t->reported == stored.reported && !is_backlog_due)
+    bool has_new_letters = are_letters_due(g, review);
+    if (removed == stored.removed && t->reported == stored.reported && !is_backlog_due &&
+        !has_new_letters)
         return false;
-    const uint64_t numbers[] = {g->generation, g->all->nonce,      removed, t->reported, t->lost_ms,
-                                backlog,       g->figures.progress};
-    put_key(g, headers);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        group_put_number(body, numbers[i]);
+    struct group_stored_figures s = letters_find_stored(g);
+    if (has_new_letters) {
+        s.letters          = g->letters.count;
+        s.newest_letter_ms = (uint64_t)g->letters.newest.ms;
+        s.removed_letters  = g->letters.removed;
+    }
+    s.generation = g->generation;
+    s.writer     = g->all->nonce;
+    s.removed    = removed;
+    s.reported   = t->reported;
+    s.lost_ms    = t->lost_ms;
+    s.backlog    = backlog;
+    s.progress   = g->figures.progress;
+    put_figures(g, &s, headers, body);
     return true;
 }
 
@@ -282,12 +353,23 @@ count_dead(const struct group *g)
 }
 
 static uint64_t
+count_removed_letters(const struct group *g)
+{
+    const struct group *ledger = group_ledger(g);
+    uint64_t            before = larger(group_needs_letter_pass(g) ? 0 : g->letters.removed,
+                             letters_find_stored(g).removed_letters);
+    return before +
+           (ledger ? larger(group_summarize(ledger).removed, ledger->figures.tally.reported) : 0);
+}
+
+static uint64_t
 find_warnings(const struct group *g, const struct group_review *review)
 {
     const struct group_tally *t         = &g->figures.tally;
     const int64_t             news_ms   = review->now.ms - GROUP_NEWS_MS;
     const int64_t             oldest_ms = review->summary.oldest.published.ms;
     const int64_t             after_ms  = (int64_t)g->options.alarm_after_ms;
+    const struct group       *ledger    = group_ledger(g);
 
     const bool is_on[GROUP_WARNINGS] = {
         [GROUP_WARNING_LOST]      = t->lost_ms != 0 && (int64_t)t->lost_ms > news_ms,
@@ -297,6 +379,8 @@ find_warnings(const struct group *g, const struct group_review *review)
             g->options.alarm_dead && g->letters.newest.ms > news_ms && count_dead(g) > 0,
         [GROUP_WARNING_LATE] =
             after_ms > 0 && oldest_ms != 0 && oldest_ms < review->now.ms - after_ms,
+        [GROUP_WARNING_DEAD_RETENTION] =
+            ledger ? ledger->figures.tally.is_near_retention : review->is_letter_near_retention,
     };
     uint64_t warnings = 0;
     for (int w = 0; w < GROUP_WARNINGS; w++)
@@ -314,7 +398,7 @@ group_review(struct group *g, const struct group_review *review, struct buf *hea
     t->still_s    = is_still ? t->still_s + 1 : 0;
     t->at_limit_s = g->open >= GROUP_OPEN_MAX ? t->at_limit_s + 1 : 0;
     t->reviewed_progress = g->figures.progress;
-    if (is_counting(g, &review->summary) || group_is_of_hook(g) || group_of_ledger(g))
+    if (is_counting(g, &review->summary) || group_is_of_hook(g))
         return false;
     if (t->expected > t->counted) {
         t->removed += (uint64_t)(t->expected - t->counted);
@@ -325,20 +409,22 @@ group_review(struct group *g, const struct group_review *review, struct buf *hea
         t->lost_ms = (uint64_t)review->now.ms;
     if (removed > t->reported || t->still_s >= STILL_S)
         t->reported = removed;
-    t->warnings = find_warnings(g, review);
+    t->is_near_retention = review->is_near_retention;
+    t->warnings          = group_of_ledger(g) ? 0 : find_warnings(g, review);
     return write_if_due(g, review, headers, body);
 }
 
 /* ---- the status ----
  *
- *   "s (ID BACKLOG LEASED WANTED DEAD REMOVED OLDEST)... + (ID RETRYING WARNINGS COUNTING)... "
+ *   "s (ID BACKLOG LEASED WANTED DEAD REMOVED OLDEST)... + (ID RETRYING WARNINGS COUNTING)...
+ *    + (ID DEAD_REMOVED)... "
  *
- * Releases up to 0.4.0 stop reading at the plus.  The status leaves out a hook whose backlog is not
- * counted yet, because 0 would say that all is delivered.  The groups of clients are always listed,
- * because clients expect the figures at once. */
+ * Releases up to 0.4.0 stop reading at the first plus, and 0.5.0 at the second.  The status leaves
+ * out a hook whose backlog is not counted yet, because 0 would say that all is delivered.  The
+ * groups of clients are always listed, because clients expect the figures at once. */
 
 static void
-render_group(struct group *g, struct buf *text, struct buf *more)
+render_group(struct group *g, struct buf *text, struct buf *more, struct buf *letters)
 {
     const struct group_tally *t      = &g->figures.tally;
     const struct group       *ledger = group_ledger(g);
@@ -357,6 +443,11 @@ render_group(struct group *g, struct buf *text, struct buf *more)
     group_put_number(text, count_dead(g));
     group_put_number(text, larger(sum.removed, t->reported));
     group_put_number(text, sum.backlog > 0 ? (uint64_t)sum.oldest.published.ms : 0);
+    uint64_t removed_letters = count_removed_letters(g);
+    if (removed_letters > 0) {
+        group_put_number(letters, g->id);
+        group_put_number(letters, removed_letters);
+    }
     if (sum.retrying == 0 && t->warnings == 0 && !is_partial)
         return;
     group_put_number(more, g->id);
@@ -368,12 +459,15 @@ render_group(struct group *g, struct buf *text, struct buf *more)
 void
 figures_render_status(struct groups *gs, struct buf *text)
 {
-    struct buf more = {0};
-    size_t     at   = 0;
+    struct buf more = {0}, letters = {0};
+    size_t     at = 0;
     buf_sayf(text, "s ");
     for (struct group *g; (g = groups_next(gs, &at));)
         if (!group_is_of_hook(g) || g->is_counted)
-            render_group(g, text, &more);
+            render_group(g, text, &more, &letters);
+    if (letters.n > 0)
+        buf_sayf(&more, "+ %.*s", STR_ARG(buf_str(&letters)));
+    buf_fini(&letters);
     if (more.n > 0) {
         buf_sayf(text, "+ ");
         CHECK(buf_add(text, buf_str(&more)) == ERR_OK);
@@ -404,4 +498,7 @@ figures_on_status(struct groups *gs, struct str text)
         g->status.warnings    = s.warnings;
         g->status.is_counting = is_partial != 0;
     }
+    while (group_parse_number(&text, &id) && group_parse_number(&text, &s.dead_removed))
+        if (groups_peek(gs, id))
+            groups_peek(gs, id)->status.dead_removed = s.dead_removed;
 }

@@ -26,6 +26,10 @@ enum group_warning {
     GROUP_WARNING_LIMIT,     /* the group stands at GROUP_OPEN_MAX */
     GROUP_WARNING_DEAD,      /* with `alarm_dead`: a dead letter is younger than GROUP_NEWS_MS */
     GROUP_WARNING_LATE,      /* the oldest job is older than `alarm_after_ms` */
+    GROUP_WARNING_DEAD_RETENTION, /* retention is about to take a dead letter */
+    /* Each broker takes these two from the records of groups_creations.h. */
+    GROUP_WARNING_TOPICS,  /* a second creation has named other filters */
+    GROUP_WARNING_SKIPPED, /* its start has skipped jobs that are not handed out */
     GROUP_WARNINGS
 };
 /* The index in group_logged() of a warning that raises no alarm: a member ignores the pause. */
@@ -60,6 +64,11 @@ struct group_summary group_summarize(const struct group *g);
 /* Tells the group that the reader which counts its backlog is at the end of the log. */
 void group_on_counted(struct group *g);
 
+/* A new dispatcher counts jobs that are done or held already, and they may leave the log before it
+ * reads them.  This takes such jobs for read, so that they do not count as lost.  `counted` has the
+ * first counted job of each stream, and `left` the first that the log still has. */
+void group_pass_settled(struct group *g, const struct vector *counted, const struct vector *left);
+
 /* Lowers `from` so that it covers no open job, apart from the missing ones. */
 void group_lower_to_open(const struct group *g, struct vector *from);
 /* Takes the oldest unfinished job that the log has, and marks the other open jobs for which
@@ -75,7 +84,8 @@ struct group_review {
     struct group_summary summary;
     struct wall          now;
     bool                 is_near_retention;
-    bool                 is_last; /* the broker is stopping */
+    bool                 is_letter_near_retention; /* of group_oldest_letter() */
+    bool                 is_last;                  /* the broker is stopping */
 };
 /* Updates the warnings; call it once a second.  Returns true, and appends the record, if the
  * figures have to be stored.  The record stays due until it has been applied. */
@@ -92,11 +102,13 @@ struct group_stored_figures {
     uint64_t removed;           /* without the open jobs that are missing, which snapshots list */
     uint64_t reported, lost_ms; /* the losses that a warning has covered, and its wall-clock time */
     uint64_t backlog, progress; /* there were at least so many jobs, unless `progress` has risen */
+    /* As in struct group_letters.  These outlast a rewind, and releases up to 0.5.0 omit them. */
+    uint64_t letters, newest_letter_ms, removed_letters;
 };
 
 /* The dispatcher's counts, which begin anew with its readers. */
 struct group_tally {
-    bool             has_begun, is_at_end, has_oldest;
+    bool             has_begun, is_at_end, has_oldest, is_near_retention;
     uint64_t         removed, missing; /* `missing` counts unread jobs */
     int64_t          counted, expected;
     int64_t          passed; /* counted jobs before the running recount; -1: that recount is void */
@@ -116,6 +128,9 @@ struct group_figures {
 
 /* Applies the record, if it is that of the figures. */
 void figures_on_record(struct groups *gs, const struct record *r);
+/* Appends a record that carries the losses into this generation, with `more` of them. */
+void figures_write_losses(const struct group *g, uint64_t generation, uint64_t more,
+                          struct buf *headers, struct buf *body);
 void figures_render_status(struct groups *gs, struct buf *text);
 void figures_on_status(struct groups *gs, struct str text);
 

@@ -247,10 +247,10 @@ dead_letters_count_until_they_are_retried(void **state)
     start_with_jobs(&made, 1);
     assert_true(group_needs_letter_pass(group()));
     groups_begin_letters(gs);
-    groups_on_letter(gs, &letter);
-    groups_on_letter(gs, &(struct entry){.topic = STR("$dead/gg/t")});
+    groups_on_letter(gs, &letter, 0);
+    groups_on_letter(gs, &(struct entry){.topic = STR("$dead/gg/t")}, 0);
     groups_end_letters(gs);
-    groups_on_letter(gs, &letter);
+    groups_on_letter(gs, &letter, 0);
     review();
     const struct group_status *s = group_status(group());
     assert_true(s->dead == 2 && !s->is_counting && !group_needs_letter_pass(group()));

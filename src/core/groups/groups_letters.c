@@ -52,27 +52,54 @@ group_of_ledger(const struct group *ledger)
     return g && group_ledger(g) == ledger ? g : NULL;
 }
 
+struct group_stored_figures
+letters_find_stored(const struct group *g)
+{
+    return group_series_of(g->figures.stored.generation) == group_series_of(g->generation)
+               ? g->figures.stored
+               : (struct group_stored_figures){0};
+}
+
 void
 groups_begin_letters(struct groups *gs)
 {
     size_t at             = 0;
     gs->is_in_letter_pass = true;
     for (struct group *g; (g = groups_next(gs, &at));) {
-        g->letters.found      = 0;
-        g->letters.generation = g->generation;
+        const struct group_stored_figures stored = letters_find_stored(g);
+        struct group_letters             *l      = &g->letters;
+        if (!gs->are_letters_counted ||
+            group_series_of(l->generation) != group_series_of(g->generation)) {
+            l->count     = stored.letters;
+            l->newest.ms = (int64_t)stored.newest_letter_ms;
+            l->removed   = stored.removed_letters;
+        }
+        l->found          = 0;
+        l->found_oldest   = (struct group_job){0};
+        l->generation     = g->generation;
+        l->expected       = l->count;
+        l->expected_until = l->newest;
     }
 }
 
 void
-groups_on_letter(struct groups *gs, const struct entry *letter)
+groups_on_letter(struct groups *gs, const struct entry *letter, uint64_t rule_ms)
 {
     struct group *g = find_by_dead_topic(gs, letter->topic);
     if (!g)
         return;
-    g->letters.found++;
-    g->letters.count += !gs->is_in_letter_pass;
-    if (letter->wall.ms > g->letters.newest.ms)
-        g->letters.newest = letter->wall;
+    struct group_letters *l = &g->letters;
+    if (l->found++ == 0 || letter->wall.ms < l->found_oldest.published.ms) {
+        l->found_oldest = (struct group_job){letter->mark, letter->lsn, letter->wall};
+        l->rule_ms      = rule_ms;
+    }
+    l->expected -= l->expected > 0 && letter->wall.ms <= l->expected_until.ms;
+    if (letter->wall.ms > l->newest.ms)
+        l->newest = letter->wall;
+    if (!gs->is_in_letter_pass) {
+        l->count++;
+        l->oldest = l->found_oldest;
+    }
 }
 
 void
@@ -81,8 +108,20 @@ groups_end_letters(struct groups *gs)
     size_t at               = 0;
     gs->is_in_letter_pass   = false;
     gs->are_letters_counted = true;
-    for (struct group *g; (g = groups_next(gs, &at));)
-        g->letters.count = g->letters.found;
+    for (struct group *g; (g = groups_next(gs, &at));) {
+        struct group_letters *l = &g->letters;
+        l->removed += group_ledger(g) ? 0 : l->expected;
+        l->expected = 0;
+        l->count    = l->found;
+        l->oldest   = l->found_oldest;
+    }
+}
+
+struct group_job
+group_oldest_letter(const struct group *g, uint64_t *rule_ms)
+{
+    *rule_ms = g->letters.rule_ms;
+    return g->letters.oldest;
 }
 
 bool

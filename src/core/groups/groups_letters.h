@@ -3,11 +3,14 @@
  * The first retry creates the group's *ledger*: the work group "NAME.dead" for "$dead/NAME/#".  A
  * letter is done there once it has been sent back, so the ledger's backlog is the wanted figure.
  * The commands of earlier releases use the same ledger.  Until a group has one, all of its letters
- * in the log count.  The dispatcher reads those of all groups in one pass. */
+ * in the log count.  The dispatcher reads those of all groups in one pass.
+ *
+ * A letter that leaves the log without a retry is *removed*.  A ledger counts it as its own loss.
+ * Without one, a pass finds fewer of the letters that were counted before. */
 #ifndef CORE_GROUPS_GROUPS_LETTERS_H
 #define CORE_GROUPS_GROUPS_LETTERS_H
 
-#include "core/groups/groups.h"
+#include "core/groups/groups_figures.h"
 
 #define DEAD_TOPICS "$dead/"
 
@@ -45,14 +48,28 @@ const struct group *group_of_ledger(const struct group *ledger);
 /* During a pass, the groups keep their earlier counts.  After its end, each letter counts at once.
  */
 void groups_begin_letters(struct groups *gs);
-void groups_on_letter(struct groups *gs, const struct entry *letter);
+/* `rule_ms` is the `retention` of the letter's topic, or 0. */
+void groups_on_letter(struct groups *gs, const struct entry *letter, uint64_t rule_ms);
 void groups_end_letters(struct groups *gs);
 /* Returns true if this dispatcher has had no pass, or the group has begun anew since the last. */
 bool group_needs_letter_pass(const struct group *g);
 
+/* Returns the oldest letter, and sets *rule_ms to the `retention` of its topic. */
+struct group_job group_oldest_letter(const struct group *g, uint64_t *rule_ms);
+
+/* ---- for the rest of this folder ---- */
+
 struct group_letters {
-    uint64_t    count, found, generation;
-    struct wall newest;
+    uint64_t         count, found, generation;
+    struct wall      newest;
+    uint64_t         removed;
+    uint64_t         expected; /* letters up to `expected_until` that the pass has yet to find */
+    struct wall      expected_until;
+    struct group_job oldest, found_oldest;
+    uint64_t         rule_ms;
 };
+
+/* Returns the stored figures, or zeros if they are those of an earlier group of this name. */
+struct group_stored_figures letters_find_stored(const struct group *g);
 
 #endif

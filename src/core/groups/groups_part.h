@@ -19,6 +19,7 @@
  *   groups_workers.c     the table of workers, and their names
  *   groups_settings.c    the records of single options
  *   groups_restate.c     definitions that have to be published again
+ *   groups_creations.c   groups that two brokers have created
  *   groups_figures.c     the figures and warnings that operators see
  *   groups_letters.c     the count of dead letters
  *   groups_alarms.c      the records of the options that ask for alarms
@@ -28,6 +29,7 @@
 
 #include "core/groups/groups_alarms.h"
 #include "core/groups/groups_awake.h"
+#include "core/groups/groups_creations.h"
 #include "core/groups/groups_figures.h"
 #include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
@@ -205,6 +207,10 @@ struct group {
     struct group_owner    owner;
     struct group_settings settings;
     struct group_setting  pause;
+
+    struct group_creations *creations;  /* NULL: the group has no creation record */
+    struct wall             defined_at; /* the time of the definition's record */
+    uint64_t                creator;    /* a hash of the origin of the first known definition */
 
     struct vector seen;  /* messages that it covers are done, unless they have an open item */
     struct map    items; /* all items, by mark */
@@ -448,6 +454,8 @@ void group_item_retire(struct group *g, struct group_item *it);
 /* Ends all leases of the group, frees its items with their unwritten results, empties `seen`, and
  * sets `ref` and `unread_backlog` to 0.  The definition and the waits stay. */
 void group_clear(struct group *g);
+/* Appends the entry with which a snapshot says that `m` is done. */
+void group_put_done_entry(struct buf *b, struct mark m);
 /* Returns true if a delta has contained a run, and this broker has not stored a snapshot since
  * then.  An older release cannot read runs, so it might not learn that those messages are done.  A
  * snapshot also counts as stored GROUP_STORE_TIMEOUT_MS after the last write. */

@@ -110,6 +110,20 @@ group_holds_result(const struct group *g, const struct group_result *r)
     return true;
 }
 
+/* A token names no message.  So after its issuer has said that the lease is over, the message must
+ * have had the token's attempt. */
+static bool
+is_late_success(const struct group *g, const struct group_item *it, const struct group_result *r,
+                enum group_verdict verdict)
+{
+    enum token_origin origin  = group_token_origin(g, r->token);
+    uint64_t          attempt = r->token & TOKEN_ATTEMPT_MASK;
+    if (verdict < VERDICT_ENDED)
+        return origin == TOKEN_OF_OTHER_PROCESS;
+    return it && attempt <= it->attempts && (r->attempt == 0 || r->attempt == attempt) &&
+           (origin == TOKEN_OF_THIS_PROCESS || origin == TOKEN_OF_OTHER_PROCESS);
+}
+
 /* Another call of the same worker may have made this broker adopt the lease meanwhile. */
 static bool
 may_adopt(const struct group *g, const struct group_result *r, uint32_t index,
@@ -120,8 +134,7 @@ may_adopt(const struct group *g, const struct group_result *r, uint32_t index,
         return it->grant == 0 && judge_message(g, r, it->mark) == VERDICT_FOUND;
     if (it && lease_is_handed_over(g, it))
         return names_lease(g, it, r);
-    return r->verb == VERB_DONE && r->verdicts[index] < VERDICT_ENDED &&
-           group_token_origin(g, r->token) == TOKEN_OF_OTHER_PROCESS &&
+    return r->verb == VERB_DONE && is_late_success(g, it, r, r->verdicts[index]) &&
            (it || vector_has(log, r->marks[index])) && g->all->leased < GROUP_LEASES_MAX;
 }
 
@@ -282,7 +295,7 @@ group_result_merge_older(struct group_result *r, struct mark m, bool is_held)
 {
     for (uint32_t i = 0; i < r->count; i++) {
         bool    is_asked = r->marks[i].stream == m.stream && r->marks[i].seq == m.seq;
-        uint8_t verdict  = !is_asked ? VERDICT_ENDED : is_held ? VERDICT_TAKEN : VERDICT_UNKNOWN;
+        uint8_t verdict  = !is_asked || is_held ? VERDICT_TAKEN : VERDICT_UNKNOWN;
         if (verdict > r->verdicts[i])
             r->verdicts[i] = verdict;
     }

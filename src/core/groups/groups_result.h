@@ -9,8 +9,8 @@
  *   2. The rest is forwarded to all reachable brokers.  Each of them does step 1, waits for its
  *      disk, and answers with its verdicts.  Of several verdicts, the highest counts.
  *   3. group_adopt_result() settles messages that no reachable broker holds: those whose lease a
- *      stopping broker has handed over (groups_handover.h), and, for "done", those whose token
- * comes from a process that has not answered (groups_token.h).
+ *      stopping broker has handed over (groups_handover.h), and, for "done", those whose lease
+ *      has expired, or whose token comes from a process that has not answered (groups_token.h).
  *
  * A forwarded result may reach a broker late, when the message has been given back and leased again
  * there.  A token tells the two leases apart.  So a "fail" or "later" without a token first only

@@ -16,6 +16,7 @@
  *
  * A writer reuses the keys of its deltas, so that the number of its records stays bounded.  It has
  * two regions of keys, and switches to the other region with each snapshot. */
+#include "base/hash.h"
 #include "core/groups/groups_handover.h"
 #include "core/groups/groups_part.h"
 #include "core/groups/groups_pause.h"
@@ -288,6 +289,12 @@ put_entry(struct buf *b, struct group_stream_cache *cache, const struct group_it
     group_put_number(b, attempts);
 }
 
+void
+group_put_done_entry(struct buf *b, struct mark m)
+{
+    put_entry(b, &(struct group_stream_cache){0}, &(struct group_item){.mark = m}, DONE, 0);
+}
+
 /* Returns the entry's item, creating it if necessary, with the higher of the two attempt counts.
  * Returns NULL if the message has no item because it is already known to be done. */
 static struct group_item *
@@ -409,7 +416,8 @@ apply_delta(struct group *g, struct str body, const struct delta_source *from)
 /* ---- the definition ---- */
 
 /* Two brokers may each define the group before they hear of each other.  Only one definition stays
- * in the records, so a snapshot has to keep the other's start. */
+ * in the records, so a snapshot has to keep the other's start.  groups_creations.h finds the jobs
+ * that this skips. */
 static void
 apply_start(struct group *g)
 {
@@ -478,7 +486,21 @@ note_outranked(struct group *g, uint64_t lamport, uint64_t generation)
 }
 
 static void
-apply_definition(struct group *g, const struct record *r)
+look_for_rival(struct group *g, const struct record *r, const struct parsed_definition *d)
+{
+    struct vector start = {0};
+    struct str    text  = d->start;
+    if (group_parse_vector(&text, &start))
+        creations_on_definition(g, r,
+                                &(struct group_definition){.filter  = d->filter,
+                                                           .options = d->options,
+                                                           .start   = &start,
+                                                           .since   = {(int64_t)d->since}});
+    vector_fini(&start);
+}
+
+static void
+apply_definition(struct group *g, const struct record *r, bool is_live)
 {
     struct parsed_definition d = {0};
     if (!parse_definition(r->body, &d))
@@ -493,6 +515,10 @@ apply_definition(struct group *g, const struct record *r)
     bool is_older =
         r->lamport < g->lamport || (r->lamport == g->lamport && r->mark.stream < g->mark.stream);
     bool loses = rank == g->rank && is_older;
+    if (rank > g->rank)
+        g->creator = hash64(r->origin);
+    else if (is_live && d.generation % GROUP_SERIES_LENGTH == 0) /* it has not been rewound */
+        look_for_rival(g, r, &d);
     if (d.generation < g->generation || (loses && !g->exists) ||
         !group_parse_vector(&d.start, &g->start))
         return;
@@ -508,6 +534,7 @@ apply_definition(struct group *g, const struct record *r)
     g->rank             = rank;
     g->lamport          = r->lamport;
     g->mark             = r->mark;
+    g->defined_at       = r->wall;
     g->settings.defined = d.options;
     settings_apply(g);
     g->since = (struct wall){(int64_t)d.since};
@@ -624,8 +651,9 @@ groups_ended_id(struct groups *gs, const struct record *r)
     return !g->exists && (parts == 1 || generation < g->generation) ? g->id : 0;
 }
 
-void
-groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms, struct mono now)
+static void
+apply_record(struct groups *gs, const struct record *r, uint64_t age_ms, bool is_live,
+             struct mono now)
 {
     uint64_t   part[3], generation;
     int        parts;
@@ -636,6 +664,7 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
         pause_on_record(gs, r);
         group_alarms_on_record(gs, r);
         figures_on_record(gs, r);
+        creations_on_record(gs, r, is_live);
         return;
     }
     bool          was_known = groups_peek(gs, part[0]);
@@ -655,7 +684,7 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
         g->generation = generation;
     }
     if (parts == 1)
-        apply_definition(g, r);
+        apply_definition(g, r, is_live);
     else if (generation < g->generation)
         return;
     else if (parts == 2)
@@ -670,7 +699,13 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
 void
 groups_on_record(struct groups *gs, const struct record *r, struct mono now)
 {
-    groups_restore_record(gs, r, 0, now);
+    apply_record(gs, r, 0, true, now);
+}
+
+void
+groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms, struct mono now)
+{
+    apply_record(gs, r, age_ms, false, now);
 }
 
 /* ---- writing snapshots and deltas ---- */

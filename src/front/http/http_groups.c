@@ -553,7 +553,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return settle_messages(c, h, &a, g, verb);
     http_reply_problem(
         c, h, 404, "not_found",
-        "a group knows the calls take, done, fail, later, extend, pause, resume, rewind and "
-        "retry-dead");
+        "a group knows the calls take, done, fail, later, extend, pause, resume, rewind, "
+        "preview-rewind and retry-dead");
     return ERR_OK;
 }

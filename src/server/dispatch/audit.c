@@ -100,6 +100,8 @@ audit_on_deletion(struct server *s)
 bool
 audit_needs_reader(const struct server *s, const struct reader *r)
 {
+    if (r->kind >= READER_MERGE)
+        return scan_is_needed(s, r);
     size_t        at = 0;
     struct group *g  = r->kind == READER_LETTERS ? groups_next(server_groups(s), &at)
                                                  : groups_find_by_id(server_groups(s), r->group);
@@ -202,6 +204,7 @@ run_recount(struct server *s, struct reader *r, struct group *g)
     if (!r->is_at_end || !counter->is_at_end ||
         !server_services(s)->are_level(s, r->session, counter->session))
         return;
+    group_pass_settled(g, &counter->firsts, &r->firsts);
     (void)!vector_copy(&counter->firsts, &r->firsts);
     /* The dispatcher's session may have read some of the missing jobs ahead, and their loss would
      * be counted again when they are granted. */
@@ -247,7 +250,7 @@ read_letters(struct server *s, struct reader *r)
     struct entry       e;
     while (reader_pull(s, r, &e))
         if (e.gap_to == 0 && e.live == 0) {
-            groups_on_letter(server_groups(s), &e);
+            groups_on_letter(server_groups(s), &e, find_rule_ms(s, e.topic));
             reader_note_first(r, e.mark);
         }
     if (r->is_at_end && pace->rests_until.ms == MONO_NEVER.ms) {
@@ -265,22 +268,28 @@ age_ms_of(const struct server *s, struct group_job job)
     return job.mark.stream != 0 && age_ms > 0 ? (uint64_t)age_ms : 0;
 }
 
+static bool
+is_job_near_retention(const struct server *s, struct group_job job, uint64_t rule_ms)
+{
+    uint64_t age_ms = age_ms_of(s, job);
+    return job.mark.stream != 0 &&
+           ((rule_ms > 0 && 100 * age_ms / rule_ms >= NEAR_PERCENT) ||
+            server_services(s)->retention_percent(s, job.mark, job.lsn, age_ms) >= NEAR_PERCENT);
+}
+
 /* Each log of the engine `jetstream` has a limit of its own, so a younger job may go first. */
 static bool
 is_near_retention(const struct server *s, struct group *g, struct group_job oldest)
 {
     const struct reader *dispatcher = reader_of_group(s, g);
     const struct vector *firsts     = &find_reader(s, dispatcher->worker)->firsts;
-    uint64_t             age_ms = age_ms_of(s, oldest), rule_ms = dispatcher->pace.rule_ms;
     if (oldest.mark.stream == 0)
         return false;
     for (uint32_t i = 0; i < firsts->count; i++)
         if (!group_is_done(g, firsts->at[i]) &&
             server_services(s)->retention_percent(s, firsts->at[i], 0, 0) >= NEAR_PERCENT)
             return true;
-    return (rule_ms > 0 && 100 * age_ms / rule_ms >= NEAR_PERCENT) ||
-           server_services(s)->retention_percent(s, oldest.mark, oldest.lsn, age_ms) >=
-               NEAR_PERCENT;
+    return is_job_near_retention(s, oldest, dispatcher->pace.rule_ms);
 }
 
 static bool
@@ -308,6 +317,9 @@ review_group(struct server *s, struct group *g, bool may_write)
                                   .is_last = server_stop_phase(s) != STOP_NONE};
     review.is_near_retention =
         review.summary.backlog > 0 && is_near_retention(s, g, review.summary.oldest);
+    uint64_t               rule_ms;
+    const struct group_job letter   = group_oldest_letter(g, &rule_ms);
+    review.is_letter_near_retention = is_job_near_retention(s, letter, rule_ms);
     if (group_review(g, &review, &headers, &body) && may_write) {
         const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
         if (server_publish_own(s, &args) == ERR_OK)
@@ -375,6 +387,7 @@ audit_turn(struct server *s)
     struct dispatch *h = s->dispatch.groups;
     if (mono_reached(server_now(s), h->audits.review_at)) {
         h->audits.review_at = mono_after(server_now(s), REVIEW_MS);
+        scans_review_creations(s);
         group_watch_log(s);
         if (groups_is_informed_leader(h->groups))
             review_groups(s, true);
@@ -384,7 +397,9 @@ audit_turn(struct server *s)
         struct reader *r = LIST_OF(at, struct reader, awake);
         if (!reader_is_of_audit(r) || !audit_needs_reader(s, r))
             continue;
-        if (r->kind == READER_LETTERS)
+        if (r->kind >= READER_MERGE)
+            scan_run(s, r);
+        else if (r->kind == READER_LETTERS)
             read_letters(s, r);
         else if (r->kind == READER_PROBE)
             run_probe(s, r, groups_by_id(h->groups, r->group));

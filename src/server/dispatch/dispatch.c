@@ -281,7 +281,7 @@ is_replayed_as_original(const struct server *s, const struct group *g, const str
         return false;
     original.wall.ms = (int64_t)published_ms;
     group_start(g, &since);
-    return generation < group_generation(g) && original.wall.ms >= since.ms &&
+    return generation < group_rewound_generation(g) && original.wall.ms >= since.ms &&
            !server_has_removed(s, original.mark) && !entry_is_expired(&original, s->wall);
 }
 
@@ -450,7 +450,8 @@ read_group(struct server *s, struct reader *r, struct group *g)
             group_add_backlog(g, jobs);
             continue;
         }
-        if (!entry_is_expired(&e, s->wall)) { /* an expired one counts as removed */
+        /* Any other expired job counts as removed. */
+        if (!entry_is_expired(&e, s->wall) || group_is_done_or_held(g, e.mark)) {
             group_on_message(g, e.mark, e.wall, e.topic, e.lsn);
             if (!server_services(s)->fetch_open)
                 recent_add(&r->recent, &e);
@@ -470,6 +471,7 @@ read_group(struct server *s, struct reader *r, struct group *g)
         group_on_counted(g);
     if (reader && counter && reader->is_at_end && counter->is_at_end &&
         server_services(s)->are_level(s, reader->session, counter->session)) {
+        group_pass_settled(g, &counter->firsts, &(struct vector){0});
         group_on_read_to_end(g);
         vector_reset(&counter->firsts);
     }

@@ -1,7 +1,7 @@
 /* dispatch_private.h - the server's state for work groups, including their readers of the log.
  *
  * A reader reads the log for a work group. It uses a session, like a subscription, but has
- * no connection. audit.h describes three of the kinds, and these are the others:
+ * no connection. audit.h and group_scans.c describe five of the kinds, and these are the others:
  *
  *     DISPATCH      at the coordinator: reads the messages that are to be granted next
  *     BACKLOG       at the coordinator: runs ahead and counts the group's messages
@@ -14,6 +14,7 @@
 #ifndef SERVER_DISPATCH_DISPATCH_PRIVATE_H
 #define SERVER_DISPATCH_DISPATCH_PRIVATE_H
 
+#include "core/groups/groups_creations.h"
 #include "server/dispatch/audit.h"
 #include "server/dispatch/recent.h"
 #include "server/dispatch/dispatch.h"
@@ -30,6 +31,8 @@ enum reader_kind {
     READER_PROBE,
     READER_RECOUNT,
     READER_LETTERS,
+    READER_MERGE,
+    READER_REWIND,
 };
 
 /* marks a session's ref as a reader's; no pool handle has this bit */
@@ -66,7 +69,8 @@ struct reader {
 
     struct audit_pace pace; /* DISPATCH */
     struct vector firsts; /* BACKLOG, RECOUNT, LETTERS: the first counted message of each stream */
-    uint64_t      found;  /* RECOUNT: the jobs so far */
+    uint64_t      found;  /* RECOUNT, REWIND: the jobs so far */
+    struct wall   before; /* REWIND: only older jobs count */
 };
 
 static inline bool
@@ -102,7 +106,8 @@ struct dispatch {
     struct audits     audits;
     struct loop_timer restate_timer;
     uint64_t          restated; /* number of the last restated definition among the own publishes */
-    size_t            recent_bytes; /* bytes in the `recent` caches of all readers */
+    enum err          publish_error; /* of the last record that dispatch_publisher() was given */
+    size_t            recent_bytes;  /* bytes in the `recent` caches of all readers */
     struct buf        damaged; /* the keys and bodies of the records that the start found damaged */
 };
 
@@ -111,6 +116,16 @@ struct dispatch {
 /* Call this for each record of a group, after it is applied.  If a definition needs restating
  * (core/groups/groups_restate.h), a timer publishes it until it is stored. */
 void dispatch_schedule_restating(struct server *s, const struct record *r);
+
+/* ---- group_scans.c ---- */
+
+/* Returns a publisher for the broker's own records, which is valid in this turn. */
+struct group_publisher dispatch_publisher(struct server *s);
+/* Call this once a second.  It begins the merges that are due. */
+void scans_review_creations(struct server *s);
+/* These take a MERGE or REWIND reader.  scan_run() may end it. */
+bool scan_is_needed(const struct server *s, const struct reader *r);
+void scan_run(struct server *s, struct reader *r);
 
 /* ---- group_starts.c ---- */
 

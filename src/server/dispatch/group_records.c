@@ -281,6 +281,18 @@ dispatch_schedule_restating(struct server *s, const struct record *r)
         loop_timer_set(s->loop, timer, mono_after(server_now(s), RESTATE_RETRY_MS));
 }
 
+/* A broker without others needs no record: the definition stands in for it if a rival turns up. */
+static enum err
+write_creation(struct server *s, const struct group_definition *made)
+{
+    const struct group_publisher to = dispatch_publisher(s);
+    if (!made->ends && server_broker(s) && !server_has_others(s))
+        return ERR_OK;
+    if (groups_publish_creation(server_groups(s), made, start_is_provisional(s), &to))
+        return ERR_OK;
+    return s->dispatch.groups->publish_error;
+}
+
 /* The owner is written first, so that a crash cannot leave a group that counts against no user's
  * limit. */
 enum err
@@ -296,14 +308,16 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
         e = carry_over_owner(s, made);
     if (e == ERR_OK)
         e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
-    if (e == ERR_BUSY)
-        server_wait_busy(c);
     struct group_definition definition = *made;
     definition.has_older_member        = server_find_known_older_member(s, RELEASE_0_5_0) != NULL;
     if (e == ERR_OK && is_new && made->starts_at_latest)
         definition.start = start_note_group(s, hash64(made->name));
     else if (made->begins_anew && made->starts_at_latest)
         definition.start = server_latest_vector(s);
+    if (e == ERR_OK && (is_new || made->ends))
+        e = write_creation(s, &definition);
+    if (e == ERR_BUSY)
+        server_wait_busy(c);
     if (e == ERR_OK)
         e = write_definition(s, c, &definition, ref);
     if (e == ERR_OK && is_new)

@@ -2,10 +2,13 @@
  * server/sections/start.h.
  *
  * A new definition moves such a group past the past, and its start record is deleted when that
- * definition is stored.  A client's group may also have skipped jobs that a rival owes.  Progress
- * only grows, so that group begins a new generation, in which those jobs are open. */
+ * definition is stored.  A client's group may also have skipped jobs that a rival owes, which
+ * core/groups/groups_creations.h finds again.  If the rival is unknown to that module, or its
+ * broker may write no view, the group begins a new generation here, in which those jobs are open.
+ */
 #include "base/digits.h"
 #include "core/types/vector.h"
+#include "front/releases.h"
 #include "front/take.h"
 #include "server/dispatch/dispatch_private.h"
 #include "server/sections/start.h"
@@ -27,6 +30,8 @@ group_starts_on_record(struct server *s, const struct record *r)
 static enum err
 correct_start(struct server *s, const struct group *g)
 {
+    if (group_origin(g) == GROUP_MERGED) /* this start would skip the reopened jobs again */
+        return ERR_OK;
     struct start            start;
     struct group_definition definition = {.name    = group_name(g),
                                           .filter  = group_filter(g),
@@ -34,7 +39,9 @@ correct_start(struct server *s, const struct group *g)
                                           .start   = &start.cursor};
     const struct vector    *seen       = group_start(g, &definition.since);
     start_read(s, group_id(g), false, &start);
-    definition.begins_anew = start.has_rival && start.skipped_stream != 0;
+    definition.begins_anew =
+        start.has_rival && start.skipped_stream != 0 &&
+        (group_origin(g) == GROUP_CREATED_ONCE || server_find_known_older_member(s, RELEASE_0_6_0));
     if (definition.begins_anew) {
         group_finished_front(g, &start.cursor);
         CHECK(vector_set(&start.cursor, (struct mark){start.skipped_stream, 0}) == ERR_OK);

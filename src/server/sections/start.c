@@ -147,11 +147,17 @@ find_accepting_stream(const struct server *s)
 }
 
 /* A broker that fetches has compared its records, so it knows that the group is new. */
+bool
+start_is_provisional(const struct server *s)
+{
+    struct past_view past = server_past(s);
+    return past.is_behind && past.phase != PAST_FETCHING && server_has_others(s);
+}
+
 const struct vector *
 start_note_group(struct server *s, uint64_t subject)
 {
-    struct past_view past = server_past(s);
-    if (!past.is_behind || past.phase == PAST_FETCHING || !server_has_others(s))
+    if (!start_is_provisional(s))
         return server_latest_vector(s);
     write_record(s, subject, find_accepting_stream(s));
     sections_flush(s);

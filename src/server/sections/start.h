@@ -49,6 +49,8 @@ void start_note_section(struct server *s, uint64_t subject, bool has_position);
 /* Does the same for a group that a client creates, and returns the vector at which it begins.  The
  * vector is valid until the next call of the server. */
 const struct vector *start_note_group(struct server *s, uint64_t subject);
+/* Returns true if the cluster may have a group already that a client creates here now. */
+bool start_is_provisional(const struct server *s);
 
 /* Returns true if this broker has a start record for the subject. */
 bool start_is_open(const struct server *s, uint64_t subject);

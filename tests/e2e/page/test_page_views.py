@@ -233,6 +233,23 @@ def test_a_group_is_paused_and_rewound(broker):
         assert take(broker, "mail")["body"] == "hello"
 
 
+def test_a_rewind_asks_before_it_skips_jobs(broker):
+    """Broken if one click drops unfinished jobs, or the question does not say how many."""
+    assert broker.http("POST", "/groups/mail?topic=mail", b"").status < 300
+    broker.publish("mail", "one")
+    broker.publish("mail", "two")
+    with Page(broker.url("/#groups/mail")) as page:
+        page.wait("#group-list [data-column=Waiting]", "2")
+        page.click("#group-rewind")
+        page.fill("#rewind-time", "2020-01-02T03:04:05")
+        page("await page.selectOption('#rewind-start', 'latest')")
+        page.click("#rewind-go")
+        page.wait("#rewind-problem", "This skips 2 unfinished jobs")
+        assert broker.http("POST", "/groups/mail/preview-rewind?start=latest", b"").json()["skipped"] == 2
+        page.click("#rewind-go")
+        page.wait("#group-said", "has skipped 2 unfinished jobs")
+
+
 def test_a_dead_letter_stays_if_it_cannot_be_sent_back(broker):
     """Broken if a user without the right to publish loses a dead letter, or leaves it leased."""
     assert broker.http("POST", "/groups/mail?topic=mail&attempts=1&lease=1h", b"").status < 300

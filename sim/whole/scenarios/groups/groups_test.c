@@ -225,7 +225,7 @@ SCENARIO(a_record_whose_message_is_lost_stops_no_group)
     disk_set_slow(B, 50, 0);
     start_broker(B);
     expect_within(5000, is_text(query(B, "SELECT count(*) FROM records WHERE CAST(body AS TEXT) "
-                                         "LIKE '%%late%%'"),
+                                         "LIKE '%%late late'"),
                                 "1"));
     machine_cut_power(A);
     disk_erase(A);

@@ -277,6 +277,16 @@ const struct api_operation api_operations[] = {
     },
     {
         .route     = "POST /groups/{name}",
+        .id        = "previewRewind",
+        .path      = "/groups/{name}/preview-rewind",
+        .summary   = "count the unfinished messages that a rewind would skip",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "start",
+        .answers   = JSON_ANSWER("nothing has changed", "GroupRewound"),
+    },
+    {
+        .route     = "POST /groups/{name}",
         .id        = "retryDeadLetters",
         .path      = "/groups/{name}/retry-dead",
         .summary   = "send the present dead letters back to their group",

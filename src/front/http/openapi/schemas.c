@@ -272,7 +272,8 @@ static const struct api_field worker[] = {
 };
 
 static const struct api_field group_warning[] = {
-    {"code", "string", "lost, retention, limit, dead, late or pause"},
+    {"code", "string",
+     "lost, retention, limit, dead, late, dead_retention, other_topics, skipped or pause"},
     {"text", "string", "what is wrong, and what to do"},
     {0},
 };
@@ -286,6 +287,7 @@ static const struct api_field group_warning[] = {
     {"wanted?", "integer", "messages for which workers are waiting"}, \
     {"dead?", "integer", "dead letters that nobody has retried"}, \
     {"removed?", "integer", "messages that retention, expiry or a deletion has taken"}, \
+    {"dead_removed?", "integer", "dead letters that were removed before a retry"}, \
     {"oldest?", "time|null", "when the oldest unfinished message was published"}, \
     {"counting?", "boolean", "present while the counts may still be too low"}, \
     {"warnings?", "GroupWarning[]", ""}
@@ -339,7 +341,9 @@ static const struct api_field group_paused[] = {
 
 static const struct api_field group_rewound[] = {
     {"group", "string", ""},
-    {"rewound", "boolean", ""},
+    {"rewound", "boolean", "false in a preview"},
+    {"skipped?", "integer", "unfinished messages that the rewind skips"},
+    {"counting?", "boolean", "present if that count may be too low"},
     {0},
 };
 
