@@ -700,6 +700,57 @@ inject_flip(uint32_t broker, uint32_t other)
     return restart_with(broker, flip_bits, draw(1, 3));
 }
 
+/* ---- work groups ---- */
+
+static bool
+inject_twin_group(uint32_t broker, uint32_t other)
+{
+    uint32_t group = other == NOBODY ? NO_GROUP : workload_name_group(false);
+    if (group == NO_GROUP)
+        return false;
+    uint32_t ms = draw(3000, 20000), first_ms = draw(0, ms / 2);
+    for (uint32_t i = 0; i < faults.broker_count; i++)
+        if (i != broker)
+            cut_pair(broker, i, ms);
+    bool is_island_first = draw(0, 1);
+    schedule(first_ms, workload_create_group, is_island_first ? broker : other, group);
+    schedule(draw(first_ms, ms), workload_create_group, is_island_first ? other : broker, group);
+    return true;
+}
+
+/* A broker waits 10 s for its peers before it creates a group. */
+static void
+restore_and_create(uint32_t broker, uint32_t group)
+{
+    uint32_t ms = draw(8000, 25000);
+    disk_restore(broker, broker);
+    if (!faults.is_on)
+        return;
+    for (uint32_t i = 0; i < faults.broker_count; i++)
+        if (i != broker)
+            cut_pair(broker, i, ms);
+    schedule(draw(500, ms), workload_create_group, broker, group);
+}
+
+static void
+go_back_before_group(uint32_t broker, uint32_t group)
+{
+    lose_disk(broker, restore_and_create, group);
+}
+
+static bool
+inject_lost_group(uint32_t broker, uint32_t other)
+{
+    bool     is_possible = other != NOBODY && faults.disk_losses < DISK_LOSSES_MAX;
+    uint32_t group = is_possible ? workload_name_group(true) : NO_GROUP, ms = draw(100, 4000);
+    if (group == NO_GROUP)
+        return false;
+    disk_back_up(broker);
+    schedule(ms, workload_create_group, other, group);
+    schedule(ms + draw(100, 4000), go_back_before_group, broker, group);
+    return true;
+}
+
 /* ---- clocks, addresses and members ---- */
 
 static bool

@@ -15,6 +15,7 @@ enum family {
     FILES     = 1 << 9,
     ILLNESSES = 1 << 10,
     UNDRAWN   = 1 << 11, /* only with the option --with or --only */
+    GROUPS    = 1 << 16,
 };
 
 static const struct {
@@ -26,7 +27,8 @@ static const struct {
 };
 
 /* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS or
- * ILLNESSES.  Some runs with DISKS have FILES, and some with CUTS have WEEKS. */
+ * ILLNESSES.  Some runs with DISKS have FILES, and some with CUTS have WEEKS.  Some
+ * runs with either have GROUPS. */
 static const struct profile {
     const char *name;
     uint32_t    percent, families;
@@ -106,6 +108,8 @@ plan_draw(uint64_t seed)
         plan.faults |= draw_classes(&r, WEEKS);
     if (seed % 6 == 1) /* so that even a short series of seeds has some */
         plan.faults |= draw_classes(&r, ILLNESSES);
+    if (seed % 6 == 4 && profile->families & (CUTS | DISKS))
+        plan.faults |= draw_classes(&r, GROUPS);
     return plan;
 }
 

@@ -65,5 +65,10 @@ void workload_before_fault(void);
  * broker that is down, so that the clients can see what the files of the cluster have lost. */
 void workload_before_change(void);
 void workload_after_change(void);
+/* ... and these two.  The first returns the number of a new work group, or NO_GROUP if the run has
+ * enough.  The second creates that group at a broker; call it at most twice for a group. */
+enum { NO_GROUP = 1000 };
+uint32_t workload_name_group(bool is_restored);
+void     workload_create_group(uint32_t broker, uint32_t group);
 
 #endif

@@ -42,6 +42,7 @@ void troupe_editors(void);  /* editors.c */
 void troupe_caches(void);   /* caches.c */
 void troupe_logins(void);   /* admins.c */
 void troupe_probes(void);   /* probes.c */
+void troupe_founders(void); /* founders.c; the faults of the family GROUPS need it */
 
 /* These append the sections that a troupe needs, before the brokers start. */
 void flows_configure(struct buf *sections);
@@ -61,6 +62,8 @@ void rooms_judge(void);
 void rooms_await_hearing(struct caller *c);
 /* Lets one living probe and the dead ones report for a while, and checks their alarms. */
 void rooms_judge_probes(void);
+/* Works off and checks the groups that were created twice, if the run has any. */
+void founders_judge(struct caller *c);
 /* Checks the shared sections, if the run has editors. */
 void editors_judge(struct caller *c);
 /* Compares the caches with the retained messages, if the run has caches. */

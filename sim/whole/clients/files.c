@@ -7,14 +7,14 @@
 
 enum { ANSWER_MS = 6000 };
 
-/* The rules do not look at the topics of probes, meters, rooms, editors and bridges. */
+/* The rules do not look at the topics of probes, meters, rooms, editors, founders and bridges. */
 #define LOG_QUERY                                                                                  \
     "SELECT id, topic, body, origin, "                                                             \
     "CAST(round((julianday(time) - 2440587.5) * 86400000) AS INTEGER), lamport, kind FROM log "    \
     "WHERE kind IN ('message', 'late') AND topic NOT LIKE 'probe/%' "                              \
     "AND topic NOT LIKE 'meter/%' AND topic NOT LIKE '$influx/%' AND topic NOT LIKE '$hearsay/%' " \
     "AND topic NOT LIKE 'room/%' AND topic NOT LIKE 'edit/%' AND topic NOT LIKE '$alarms/%' "      \
-    "AND topic NOT LIKE '$dead/duty/%' AND topic NOT LIKE 'value/%' "                              \
+    "AND topic NOT LIKE '$dead/duty/%' AND topic NOT LIKE 'value/%' AND topic <> 'task' "          \
     "AND topic NOT LIKE 'bridged/%' AND topic NOT LIKE '$SYS/%' ORDER BY lsn"
 
 static struct copy *

@@ -176,6 +176,8 @@ prepare(struct caller *caller)
         }
     if (plan_illnesses(cast.plan))
         troupe_duties();
+    if (plan_has(cast.plan, FAULT_twin_group) || plan_has(cast.plan, FAULT_lost_group))
+        troupe_founders();
     for (uint64_t end_ms = world_now_ms() + RECOVERY_MS; !agents_are_served(); world_run_for(100))
         if (world_now_ms() > end_ms)
             return false;
@@ -216,6 +218,7 @@ finish(struct caller *caller)
         h->backlog = workers_count_backlog(caller);
     } while ((progress != count_progress(h) || h->backlog > 0 || !agents_are_served()) &&
              cast_now() < end_at);
+    founders_judge(caller);
     bridges_read_states();
     devices_add_newcomers();
     world_run_for(PROMPT_MS);
