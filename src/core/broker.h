@@ -102,9 +102,10 @@ struct fact {
             bool                counts;       /* as in struct read */
             uint64_t            before; /* a session of the same client and filters: what is live
                                            and waits for it comes to this one; 0: none */
-            bool is_early;              /* it reads up to the visible end of the log */
-            bool takes_relayed;         /* see delivery/relayed.h */
-            bool ignores_gaps;          /* its client is not told of gaps */
+            bool     is_early;          /* it reads up to the visible end of the log */
+            bool     takes_relayed;     /* see delivery/relayed.h */
+            bool     ignores_gaps;      /* its client is not told of gaps */
+            uint16_t read_count_max;    /* messages in one read from disk; 0: as many as usual */
         } subscribe;
         struct {
             uint64_t session;

@@ -69,9 +69,10 @@ broker_subscribe(struct broker *b, const struct fact *f)
         return e;
     stamp_client(&b->clock, f->subscribe.stamp);
     stamp_tick(&b->clock);
-    s->counts        = f->subscribe.counts;
-    s->takes_relayed = f->subscribe.takes_relayed;
-    s->ignores_gaps  = f->subscribe.ignores_gaps;
+    s->counts         = f->subscribe.counts;
+    s->read_count_max = f->subscribe.read_count_max;
+    s->takes_relayed  = f->subscribe.takes_relayed;
+    s->ignores_gaps   = f->subscribe.ignores_gaps;
     if (f->subscribe.is_early)
         session_make_early(&b->sessions, s);
     e = start(b, s, f);

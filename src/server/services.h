@@ -18,6 +18,8 @@ struct own_session {
     uint64_t lsn_hint;
     /* The engine may replace a run of messages with one entry, whose `lost` is their number. */
     bool only_counts;
+    /* The caller wants no more messages than this, so longer reads are wasted; 0: unknown. */
+    uint16_t count_hint;
 };
 
 /* The brokers that take part in work groups.  All addresses are those for send_frame(). */

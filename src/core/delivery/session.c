@@ -940,7 +940,7 @@ sessions_next_read(struct sessions *all, const struct journal *j, struct read *r
                   .literal       = is_literal ? s->filters->at : NULL,
                   .literal_count = is_literal ? s->filters->count : 0,
                   .bytes_max     = all->page_bytes < PAGES_BYTES ? READ_BYTES : READ_BYTES_SHORT,
-                  .count_max     = READ_COUNT_MAX,
+                  .count_max     = s->read_count_max > 0 ? s->read_count_max : READ_COUNT_MAX,
                   .counts        = s->counts,
     };
     session_enter(s, SESSION_READING);

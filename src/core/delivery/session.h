@@ -172,9 +172,10 @@ struct session {
     struct mono  began; /* of a session that skips older messages of the past (core/past.h); or 0 */
     struct page *page;
     uint32_t     page_at;
-    uint32_t     missed;   /* scanned since the last that its filters want */
-    bool         counts;   /* as in struct read */
-    bool         is_alone; /* sweeps cannot help it now */
+    uint32_t     missed;         /* scanned since the last that its filters want */
+    uint16_t     read_count_max; /* as in FACT_SUBSCRIBE */
+    bool         counts;         /* as in struct read */
+    bool         is_alone;       /* sweeps cannot help it now */
     bool         is_early;
     bool         takes_relayed; /* see relayed.h */
     bool         ignores_gaps;  /* its client is not told of gaps */

@@ -329,6 +329,7 @@ request_dead_letter(struct group *g, const struct group_item *it)
     struct group_action *act = groups_add_action(g->all, GROUP_DEAD_LETTER);
     act->group               = g->id;
     act->mark                = it->mark;
+    act->lsn                 = it->lsn;
     act->attempt             = (uint32_t)it->attempt;
 }
 

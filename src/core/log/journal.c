@@ -647,7 +647,10 @@ missing_count(const struct journal *j, const struct vector *have)
 uint64_t
 journal_first_missing(const struct journal *j, const struct vector *have)
 {
-    uint64_t missing = missing_count(j, have), lowest = j->lsn + 1;
+    uint64_t            missing = missing_count(j, have), lowest = j->lsn + 1;
+    const struct batch *oldest = j->tail.count > 0 ? tail_item(&j->tail, 0)->batch : NULL;
+    if (oldest && vector_seq(have, oldest->stream) < oldest->first - 1)
+        return 0; /* the search would pass the whole tail in vain */
     for (uint32_t i = j->tail.count; i > 0 && missing > 0; i--) {
         const struct tail_item *t   = tail_item(&j->tail, i - 1);
         uint64_t                seq = vector_seq(have, t->batch->stream);

@@ -312,6 +312,19 @@ reader_new(struct server *s, uint64_t group, enum reader_kind kind)
     return r;
 }
 
+/* Returns how many seqs the messages cover that the reader has yet to fetch, or 0 without any. */
+static uint16_t
+measure_wanted_span(const struct reader *r)
+{
+    uint64_t first = UINT64_MAX, last = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        uint64_t seq = r->wanted[i].mark.seq;
+        first        = !r->wanted[i].is_found && seq < first ? seq : first;
+        last         = !r->wanted[i].is_found && seq > last ? seq : last;
+    }
+    return first <= last ? (uint16_t)(last - first + 1) : 0;
+}
+
 bool
 reader_subscribe(struct server *s, struct reader *r, const struct vector *from, struct wall since,
                  uint64_t lsn)
@@ -333,6 +346,7 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
                                  .only_counts =
                                      (r->kind == READER_BACKLOG || r->kind == READER_RECOUNT) &&
                                      !may_have_old_retries(g)};
+    wanted.count_hint         = measure_wanted_span(r);
     if (from->count == 0) {
         wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         wanted.args.since = since;
@@ -522,12 +536,15 @@ run_actions(struct server *s)
 {
     struct group_action one;
     struct reader       next = {0};
+    struct buf          dead = {0};
     bool                any  = false;
     for (; groups_next_action(server_groups(s), &one); any = true) {
         if (one.kind == GROUP_SEND)
             send_frame(s, &one);
         else if (one.kind == GROUP_ENDED)
             pending_take_on_group_ended(s, &one);
+        else if (one.kind == GROUP_DEAD_LETTER)
+            CHECK(buf_add(&dead, (struct str){(const uint8_t *)&one, sizeof one}) == ERR_OK);
         else if (one.worker & OWN_WORKER_BIT)
             own_worker_on_grant(s, &one);
         else
@@ -535,6 +552,7 @@ run_actions(struct server *s)
         buf_fini(&one.text);
     }
     grant_start(s, &next);
+    grant_start_dead_letters(s, &dead);
     return any;
 }
 

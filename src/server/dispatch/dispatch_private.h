@@ -44,6 +44,7 @@ struct granted_msg {
     uint64_t    lsn; /* position in this broker's log; 0: unknown */
     uint32_t    attempt;
     bool        is_found;
+    uint64_t    dead_number; /* as in struct reader, for this message's dead letter */
 };
 
 struct reader {
@@ -63,8 +64,8 @@ struct reader {
     uint32_t            next;   /* all messages before this index of `wanted` have been found */
     struct mono         until;  /* GRANT, DEAD_LETTER: when the reader gives up */
     struct recent       recent; /* DISPATCH: the messages that it has just read */
-    /* DEAD_LETTER: the number of the dead letter among the server's own publishes, while the reader
-     * waits for its outcome; otherwise 0. */
+    /* DEAD_LETTER: the number of the last dead letter among the server's own publishes, while the
+     * reader waits for its outcome; otherwise 0. */
     uint64_t dead_number;
 
     struct audit_pace pace; /* DISPATCH */
@@ -186,10 +187,10 @@ bool dispatch_hand_over(void *server);
  * reader, but the caller's own struct, zeroed at first, in which the messages for one reader are
  * collected. After the last action, the caller must pass it to grant_start().
  *
- * Up to 256 GROUP_GIVE messages share a reader if they have the same group, worker and stream, and
+ * Up to 256 messages share a reader if they have the same action, group, worker and stream, and
  * their seqs are close together. If the engine has fetches, the limit is 1000, and streams and seqs
- * do not matter. Each dead letter gets a reader of its own. If the message cannot
- * join those collected so far, this function first calls grant_start() for them.
+ * do not matter. If the message cannot join those collected so far, this function first calls
+ * grant_start() for them.
  *
  * The worker's connection may have closed already; the reader then gives the messages back to the
  * group. */
@@ -198,6 +199,8 @@ void grant_add(struct server *s, struct reader *next, const struct group_action 
  * reader takes over the array `wanted`. If there are too many readers, the array is freed and the
  * messages go back to the group. */
 void grant_start(struct server *s, struct reader *collected);
+/* Starts the readers for an array of GROUP_DEAD_LETTER actions, and frees the array. */
+void grant_start_dead_letters(struct server *s, struct buf *actions);
 /* Runs a GRANT or DEAD_LETTER reader: delivers or dead-letters the messages that are available now.
  * Frees the reader when no message is left. */
 void grant_read(struct server *s, struct reader *r);

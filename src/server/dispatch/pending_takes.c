@@ -20,6 +20,8 @@
 #include "front/hook_group.h"
 #include "server/core_access.h"
 
+#include <stdlib.h>
+
 enum {
     GRANT_MSGS_MAX  = 256,  /* messages that one reader fetches */
     GRANT_SPAN_MAX  = 1000, /* their sequence numbers differ by less than this */
@@ -186,10 +188,12 @@ has_died_in(const struct group *g, struct str topic)
  * They go into one batch, or else the batch with the dead letter comes first. An engine without
  * batches might store only the record, so the reader first waits for the dead letter there. */
 static void
-move_to_dead_letters(struct server *s, struct reader *r, const struct granted_msg *w,
+move_to_dead_letters(struct server *s, struct reader *r, struct granted_msg *w,
                      const struct entry *e)
 {
     const struct group *g = groups_by_id(server_groups(s), r->group);
+    w->is_found           = true;
+    r->left--;
     if (!has_lease(g, r, w))
         return;
     if (entry_is_gone(e, s->wall)) {
@@ -203,21 +207,32 @@ move_to_dead_letters(struct server *s, struct reader *r, const struct granted_ms
     enum err err = dispatch_publish_dead_letter(s, group_name(g), group_generation(g), e,
                                                 group_failure_reason(g, w->mark), w->attempt);
     if (err == ERR_OK && !server_services(s)->has_batches)
-        r->dead_number = server_own_publishes(s).taken;
+        r->dead_number = w->dead_number = server_own_publishes(s).taken;
     else if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
         settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
 }
 
 static void
-await_dead_letter(struct server *s, struct reader *r)
+await_dead_letters(struct server *s, struct reader *r)
 {
     struct own_publishes own = server_own_publishes(s);
     if (own.answered < r->dead_number)
         return;
-    if (own.lost < r->dead_number &&
-        has_lease(groups_by_id(server_groups(s), r->group), r, r->wanted))
-        settle_message(s, r, r->wanted->mark, GROUP_DONE);
+    for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++) {
+        if (own.lost < w->dead_number && has_lease(groups_by_id(server_groups(s), r->group), r, w))
+            settle_message(s, r, w->mark, GROUP_DONE);
+        w->dead_number = 0;
+    }
     r->dead_number = 0;
+}
+
+static void
+on_message_found(struct server *s, struct reader *r, struct granted_msg *w, const struct entry *e)
+{
+    if (r->kind == READER_GRANT)
+        deliver_message(s, r, w, e);
+    else
+        move_to_dead_letters(s, r, w, e);
 }
 
 /* Returns the first message that has not been found yet, or NULL if all have been found. */
@@ -253,7 +268,7 @@ deliver_recent(struct server *s, struct reader *r)
             return;
         struct entry e = *found;
         e.origin       = stream->origin;
-        deliver_message(s, r, w, &e);
+        on_message_found(s, r, w, &e);
     }
 }
 
@@ -323,22 +338,15 @@ grant_read(struct server *s, struct reader *r)
         /* A fetch has no filter, and the group may have got another one. */
         if (r->fetch && e.gap_to == 0 && !reader_wants_topic(g, e.topic))
             e.gap_to = e.mark.seq;
-        while ((w = find_wanted(r, &e))) {
-            if (r->kind == READER_GRANT) {
-                deliver_message(s, r, w, &e);
-                continue;
-            }
-            w->is_found = true;
-            r->left--;
-            move_to_dead_letters(s, r, w, &e);
-        }
+        while ((w = find_wanted(r, &e)))
+            on_message_found(s, r, w, &e);
     }
     if (r->left > 0 && !r->fetch && r->session != 0) /* the cache alone may have filled the take */
         drop_passed_messages(s, r);
     if (is_take_full(s, r))
         grant_give_back(s, r);
     if (r->dead_number != 0)
-        await_dead_letter(s, r);
+        await_dead_letters(s, r);
     if (r->left == 0 && r->dead_number == 0)
         reader_end(s, r);
 }
@@ -369,11 +377,17 @@ grant_capacity(const struct server *s)
     return server_services(s)->fetch_open ? FETCH_MSGS_MAX : GRANT_MSGS_MAX;
 }
 
+static enum reader_kind
+reader_kind_of(const struct group_action *act)
+{
+    return act->kind == GROUP_GIVE ? READER_GRANT : READER_DEAD_LETTER;
+}
+
 static bool
 fits_grant(const struct server *s, const struct reader *r, const struct group_action *act)
 {
-    if (r->count == 0 || r->count == grant_capacity(s) || r->kind != READER_GRANT ||
-        act->kind != GROUP_GIVE || r->worker != act->worker || r->group != act->group)
+    if (r->count == 0 || r->count == grant_capacity(s) || r->kind != reader_kind_of(act) ||
+        r->worker != act->worker || r->group != act->group)
         return false;
     const struct mark *first = &r->wanted[0].mark;
     return server_services(s)->fetch_open ||
@@ -390,7 +404,7 @@ grant_add(struct server *s, struct reader *next, const struct group_action *act)
         const struct pending_take *take =
             find_take(pool_find(&s->conns.pool, act->worker), act->group);
         next->take_serial = take ? take->serial : 0;
-        next->kind        = act->kind == GROUP_GIVE ? READER_GRANT : READER_DEAD_LETTER;
+        next->kind        = reader_kind_of(act);
         next->group       = act->group;
         next->worker      = act->worker;
         next->wanted      = mem_resize(NULL, grant_capacity(s) * sizeof *next->wanted);
@@ -400,7 +414,36 @@ grant_add(struct server *s, struct reader *next, const struct group_action *act)
         waits->left++;
         next->left++;
     }
-    next->wanted[next->count++] = (struct granted_msg){act->mark, act->lsn, act->attempt, false};
+    next->wanted[next->count++] =
+        (struct granted_msg){.mark = act->mark, .lsn = act->lsn, .attempt = act->attempt};
+}
+
+static int
+compare_actions(const void *first, const void *second)
+{
+    const struct group_action *a = first, *b = second;
+    if (a->group != b->group)
+        return a->group < b->group ? -1 : 1;
+    if (a->mark.stream != b->mark.stream)
+        return a->mark.stream < b->mark.stream ? -1 : 1;
+    return (a->mark.seq > b->mark.seq) - (a->mark.seq < b->mark.seq);
+}
+
+/* Jobs die in any order, but only neighbours share a reader.  With a reader for each job, 20,000
+ * dead letters read 20,000 pages of the log, which takes a hundred times as long. */
+void
+grant_start_dead_letters(struct server *s, struct buf *actions)
+{
+    struct reader next  = {0};
+    size_t        count = actions->n / sizeof(struct group_action);
+    if (count == 0)
+        return;
+    struct group_action *act = (void *)actions->p;
+    qsort(act, count, sizeof *act, compare_actions);
+    for (size_t i = 0; i < count; i++)
+        grant_add(s, &next, &act[i]);
+    grant_start(s, &next);
+    buf_fini(actions);
 }
 
 void

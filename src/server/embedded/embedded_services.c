@@ -23,6 +23,7 @@ open_session(struct server *s, const struct own_session *wanted)
                                                        .ignores_gaps = args->ignores_gaps,
                                                        .ref          = wanted->ref,
                                                        .counts       = wanted->only_counts}};
+    fact.subscribe.read_count_max     = wanted->count_hint;
     if (wanted->lsn_hint > 0 &&
         tail_at(&broker_journal(server_broker(s))->tail, wanted->lsn_hint)) {
         fact.subscribe.from = FROM_LSN;

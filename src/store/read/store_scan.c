@@ -444,13 +444,23 @@ count_run(struct scan *s, struct mark mark, bool all)
 
 /* ---- a segment ---- */
 
+/* For a filter with wildcards, the index looks up every topic of the segment, which may take a
+ * millisecond.  A read of a few messages, such as one job, usually begins at the first of them. */
+static bool
+is_faster_without_index(const struct scan *s)
+{
+    enum { FEW_MESSAGES = 64 };
+    return !s->read->literal && s->read->count_max > 0 && s->read->count_max <= FEW_MESSAGES &&
+           s->page->lsn_next == s->page->lsn_first;
+}
+
 /* The segment that r->run is, or what lies before it. */
 static enum err
 scan_run(struct scan *s)
 {
     const struct index_run *run  = &s->r->run;
     uint64_t                last = run->row.last;
-    bool                    all  = !run->is_indexed;
+    bool                    all  = !run->is_indexed || is_faster_without_index(s);
     enum err                e    = ERR_OK;
     if (run->row.first > s->page->lsn_next) {
         last = run->row.first - 1;
