@@ -10,6 +10,7 @@ void
 pieces_init(struct pieces *p, const struct large_body *body)
 {
     *p = (struct pieces){.body = *body, .state = body->name ? PIECES_SCAN : PIECES_BODY};
+    p->piece_bytes = PIECE_BYTES;
     buf_init(&p->text, 0);
     buf_init(&p->chunk, 0);
     blob_keep(body->blob);
@@ -71,8 +72,8 @@ begin_member(struct pieces *p)
 static struct str
 encode_member_piece(struct pieces *p)
 {
-    struct str next = p->is_text ? next_whole_characters(p, PIECE_BYTES)
-                                 : str_cut(p->body.bytes, p->at, p->at + PIECE_BYTES);
+    struct str next = p->is_text ? next_whole_characters(p, p->piece_bytes)
+                                 : str_cut(p->body.bytes, p->at, p->at + p->piece_bytes);
     bool       ends = p->at + next.n == p->body.bytes.n;
     buf_reset(&p->text);
     CHECK((p->is_text ? json_add_text(&p->text, next) : base64_encode(&p->text, next)) == ERR_OK);
@@ -87,7 +88,7 @@ next_body_piece(struct pieces *p)
 {
     if (p->body.name)
         return encode_member_piece(p);
-    struct str next = str_cut(p->body.bytes, p->at, p->at + PIECE_BYTES);
+    struct str next = str_cut(p->body.bytes, p->at, p->at + p->piece_bytes);
     p->at += next.n;
     return next;
 }

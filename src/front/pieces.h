@@ -28,6 +28,7 @@ struct pieces {
     enum pieces_state state;
     /* Offset in the body up to which it is scanned (SCAN) or encoded (BODY). */
     size_t     at;
+    size_t     piece_bytes; /* a multiple of 3 up to PIECE_BYTES; the caller may change it */
     bool       is_text;     /* the body is valid UTF-8 so far; false before any scan */
     struct buf text, chunk; /* hold the current piece as JSON, and as an HTTP chunk */
 };

@@ -6,6 +6,8 @@
  * the last reply has arrived, the names are sorted and duplicates are merged. */
 #include "jetstream/catalog.h"
 
+#include "base/hash.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "front/background_work.h"
@@ -40,6 +42,7 @@ struct cached_catalog {
     struct buf filter, names;
     bool       is_retained, is_lent; /* is_lent: the callback is running */
     uint64_t   owner;
+    struct map heirs; /* connections whose own, older catalogs of this filter have been freed */
     void (*found)(void *ctx, const struct catalog *c); /* NULL while no caller waits */
     void                  *ctx;
     struct mono            used;
@@ -54,9 +57,43 @@ struct name_head {
 
 #define CACHED_OF(node) LIST_OF(node, struct cached_catalog, in_all)
 
+static bool
+has_filter(const struct cached_catalog *k, struct str filter)
+{
+    return k->is_retained && str_eq(buf_str(&k->filter), filter);
+}
+
+static void
+add_heir(struct cached_catalog *k, uint64_t conn)
+{
+    const uint64_t hash = hash64((struct str){(const uint8_t *)&conn, sizeof conn});
+    if (!js_find_conn(k->js, conn) || map_get(&k->heirs, hash))
+        return;
+    uint64_t *handle = mem_new(sizeof *handle);
+    *handle          = conn;
+    map_add(&k->heirs, hash, handle);
+}
+
+/* The cache is in the order of creation, and a newer catalog serves the same clients as well. */
+static void
+pass_clients_on(struct cached_catalog *k)
+{
+    struct list *at = k->js->catalogs.prev;
+    while (at != &k->in_all && !(k->is_retained && has_filter(CACHED_OF(at), buf_str(&k->filter))))
+        at = at->prev;
+    if (at != &k->in_all)
+        add_heir(CACHED_OF(at), k->owner);
+    size_t slot = 0;
+    for (uint64_t *conn; (conn = map_next(&k->heirs, &slot)); mem_free(conn))
+        if (at != &k->in_all)
+            add_heir(CACHED_OF(at), *conn);
+    map_fini(&k->heirs);
+}
+
 static void
 free_catalog(struct cached_catalog *k)
 {
+    pass_clients_on(k);
     js_drop_requests(k->js, &k->requests);
     list_remove(&k->in_all);
     k->js->catalog_count--;
@@ -352,6 +389,29 @@ catalog_get(struct jetstream *js, const struct catalog_request *a)
     for (uint32_t i = 0; i < js->streams; i++)
         request_subjects(k, i);
     return ERR_OK;
+}
+
+const struct catalog *
+catalog_of_retained(struct jetstream *js, struct str filter, uint64_t owner)
+{
+    const uint64_t         hash   = hash64((struct str){(const uint8_t *)&owner, sizeof owner});
+    struct cached_catalog *newest = NULL;
+    bool                   is_new_enough = false;
+    LIST_EACH(at, &js->catalogs)
+    {
+        struct cached_catalog *k = CACHED_OF(at);
+        if (!has_filter(k, filter))
+            continue;
+        if (k->owner == owner || map_get(&k->heirs, hash)) {
+            is_new_enough = true;
+            newest        = NULL; /* the client has begun anew since those before */
+        }
+        if (is_new_enough && !k->found && k->catalog.err == ERR_OK)
+            newest = k;
+    }
+    if (newest)
+        newest->used = js_now(js);
+    return newest ? &newest->catalog : NULL;
 }
 
 /* Only catalogs for which no caller waits are freed, also when memory is short. */

@@ -63,6 +63,10 @@ struct catalog_request {
  * callback is neither pending nor running.  If a new catalog is needed and none can be dropped, the
  * function returns BUSY and never calls ask->found(). */
 MUST_USE enum err catalog_get(struct jetstream *js, const struct catalog_request *ask);
+/* Returns a cached catalog of retained topics for a later page of the connection `owner`, or NULL.
+ * It is no older than the one that this connection has asked for, so thousands of readers can share
+ * it.  It is valid until the next call of another function of this module. */
+const struct catalog *catalog_of_retained(struct jetstream *js, struct str filter, uint64_t owner);
 /* Returns the index of the first row whose name is equal to `name` or sorts after it, or c->count
  * if there is no such row.  An empty `name` gives 0, and so does a catalog that has failed. */
 uint32_t catalog_find(const struct catalog *c, struct str name);

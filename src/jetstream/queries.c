@@ -42,12 +42,13 @@ struct lookup {
 };
 
 struct query {
-    struct jetstream *js;
-    struct list       in_all, requests;
-    uint64_t          conn, ref;
-    struct mono       began;
-    bool              wants_retained;
-    struct vector     heads; /* the heads of the logs when the query began */
+    struct jetstream   *js;
+    struct list         in_all, requests;
+    uint64_t            conn, ref;
+    struct mono         began;
+    bool                wants_retained;
+    enum standing_scope scope; /* only for the turns: this engine defers nothing */
+    struct vector       heads; /* the heads of the logs when the query began */
     /* For retained messages: the filter, and the first topic of the page.  Later, `from` becomes
      * the first topic of the next page, or empty if there is none. */
     struct buf          filter, from;
@@ -70,6 +71,8 @@ free_query(struct query *q)
         list_remove(&q->lookup[i].waiting);
         blob_drop(q->lookup[i].found);
     }
+    if (q->wants_retained)
+        read_turns_on_end(q->js->server, q->scope, q->found.bytes);
     list_remove(&q->in_all);
     q->js->query_count--;
     vector_fini(&q->heads);
@@ -368,14 +371,9 @@ add_name(struct query *q, struct str name)
 }
 
 static void
-on_catalog(void *ctx, const struct catalog *catalog)
+choose_names(struct query *q, const struct catalog *catalog)
 {
-    struct query *q = ctx;
-    struct conn  *c = js_find_conn(q->js, q->conn);
-    if (catalog->err != ERR_OK) {
-        fail_query(q, catalog->why);
-        return;
-    }
+    struct conn *c = js_find_conn(q->js, q->conn);
     /* Topics that the client may not read are skipped before they are counted.  The client sees the
      * topic at which the next page begins, so that must be a permitted one too. */
     uint32_t at = catalog_find(catalog, buf_str(&q->from));
@@ -389,11 +387,21 @@ on_catalog(void *ctx, const struct catalog *catalog)
     buf_reset(&q->from);
     if (at < catalog->count)
         buf_append(&q->from, catalog->row[at].name);
-    continue_query(q);
 }
 
 static void
-on_literal_filter(void *ctx, uint32_t tag, const struct nats_message *reply)
+on_catalog(void *ctx, const struct catalog *catalog)
+{
+    if (catalog->err != ERR_OK) {
+        fail_query(ctx, catalog->why);
+        return;
+    }
+    choose_names(ctx, catalog);
+    continue_query(ctx);
+}
+
+static void
+on_names_known(void *ctx, uint32_t tag, const struct nats_message *reply)
 {
     (void)tag, (void)reply;
     continue_query(ctx);
@@ -403,19 +411,26 @@ enum err
 js_query_retained(struct conn *c, struct str filter, struct str from, size_t bytes,
                   enum standing_scope scope, uint64_t ref)
 {
-    (void)scope; /* this engine defers nothing, and its brokers have no unseen messages */
     struct query *q = NULL;
     enum err      e = new_query(c, ref, &q);
     if (!q)
         return e;
+    read_turns_on_start(c->server, scope);
     q->wants_retained = true;
+    q->scope          = scope;
     q->bytes_max      = bytes;
     buf_append(&q->filter, filter);
-    if (filter_is_literal(filter)) {
-        if (str_compare(filter, from) >= 0 && is_wanted(q, c, filter))
-            add_name(q, filter);
+    const struct catalog *cached = from.n > 0 ? catalog_of_retained(q->js, filter, q->conn) : NULL;
+    if (cached) {
+        buf_append(&q->from, from);
+        choose_names(q, cached);
+    } else if (filter_is_literal(filter) && str_compare(filter, from) >= 0 &&
+               is_wanted(q, c, filter)) {
+        add_name(q, filter);
+    }
+    if (cached || filter_is_literal(filter)) {
         js_send_request(q->js, &(struct js_request){
-                                   .owner = &q->requests, .on_reply = on_literal_filter, .ctx = q});
+                                   .owner = &q->requests, .on_reply = on_names_known, .ctx = q});
         return ERR_OK;
     }
     buf_append(&q->from, from);

@@ -9,6 +9,7 @@
 #include "front/http/http_feature.h"
 #include "front/render.h"
 #include "front/sender.h"
+#include "front/value_reads.h"
 
 static const struct solo_call latest_call;
 
@@ -166,7 +167,7 @@ answer(struct conn *c, struct http_conn *h, const struct entry *e)
     if (coding.n > 0)
         line(out, "Content-Encoding", coding);
     render(out, STR("Content-Security-Policy: sandbox\r\nX-Content-Type-Options: nosniff\r\n"));
-    bool is_long = !known && entry_is_large(e);
+    bool is_long = !known && conn_must_share_body(c, e);
     http_reply(
         c, h,
         &(struct http_said){.status = known ? 304 : 200,

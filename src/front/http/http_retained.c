@@ -16,6 +16,7 @@
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
 #include "front/render.h"
+#include "front/value_reads.h"
 #include "front/http/http_removal.h"
 
 enum { RETAINED_BYTES = 1 << 20 }; /* a page of this size is full */
@@ -70,7 +71,7 @@ on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *pa
             render(&body, STR(","));
         first = false;
         /* A large message fills the page, so only the last one can be large. */
-        if (i + 1 == page->count && entry_is_large(e)) {
+        if (i + 1 == page->count && conn_must_share_body(c, e)) {
             render_message_around(&body, e, (struct str){NULL, 0}, &said.longer.at);
             said.longer.body = (struct large_body){e->body, e->blob, "body", .mark = e->mark};
         } else {

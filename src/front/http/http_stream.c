@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "codec/cursor.h"
 #include "front/render.h"
+#include "front/value_reads.h"
 
 enum { PING_MS = 15000 };
 
@@ -94,8 +95,9 @@ void
 http_stream_write_message(struct conn *c, struct http_conn *h, enum http_poll_kind kind,
                           const struct entry *e, struct str cursor)
 {
-    bool   sse = kind == HTTP_POLL_SSE;
-    size_t at  = 0;
+    bool   sse       = kind == HTTP_POLL_SSE;
+    bool   is_shared = conn_must_share_body(c, e);
+    size_t at        = 0;
     buf_reset(&h->text);
     if (sse && cursor.n > 0) {
         render(&h->text, STR("id: "));
@@ -103,12 +105,12 @@ http_stream_write_message(struct conn *c, struct http_conn *h, enum http_poll_ki
         render(&h->text, STR("\n"));
     }
     render(&h->text, sse ? STR("data: ") : STR(""));
-    if (entry_is_large(e))
+    if (is_shared)
         render_message_around(&h->text, e, sse ? STR("") : cursor, &at);
     else
         render_message(&h->text, e, sse ? STR("") : cursor);
     render(&h->text, sse ? STR("\n\n") : STR("\n"));
-    if (entry_is_large(e))
+    if (is_shared)
         say_around(c, h, e, at);
     else
         say(c, h);

@@ -2,7 +2,10 @@
  *
  * A dashboard would otherwise need a request for each of its values.  The broker looks the topics
  * up as for GET /latest/{topic}, a few at a time, and answers when the last lookup has returned.
- * The bodies share a budget of 1 MiB, so the answer is bounded whatever the topics hold. */
+ * The bodies share a budget of 1 MiB, so the answer is bounded whatever the topics hold.
+ *
+ * An answer that outgrows its share of the memory (front/value_reads.h) becomes a stream, whose
+ * further lookups wait until the client has read. */
 #include "front/http/http.h"
 
 #include "base/mem.h"
@@ -10,7 +13,9 @@
 #include "core/types/types_expiry.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_poll.h"
 #include "front/render.h"
+#include "front/value_reads.h"
 
 #include <string.h>
 
@@ -18,12 +23,16 @@ enum {
     VALUES_MAX       = 100,
     BODIES_BYTES_MAX = 1 << 20,
     LOOKUPS_MAX      = 8, /* at a time, so that one request does not use up the server's lookups */
+    WAIT_MS_MIN = 10, /* for a free lookup or for the client; each further wait is twice as long */
+    WAIT_MS_MAX = 320,
 };
 
 struct http_values {
     struct str topic[VALUES_MAX]; /* they point into `room` */
-    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+    uint8_t   *room;
     uint32_t   count, started, unanswered;
+    uint32_t   found_count, wait_ms;
+    bool       is_stream;
     enum err   err;                /* of the first lookup that has failed */
     struct buf messages, retained; /* the elements of the answer's two lists */
 };
@@ -34,7 +43,39 @@ free_values(struct http_conn *h)
     struct http_values *v = h->call_state;
     buf_fini(&v->messages);
     buf_fini(&v->retained);
+    mem_free(v->room);
     mem_free(v);
+}
+
+/* Sends the text in v->messages as the next part of a stream. */
+static void
+stream_messages(struct conn *c, struct http_conn *h)
+{
+    struct http_values *v = h->call_state;
+    if (!v->is_stream && !h->as.head) {
+        http_write_stream_head(c, &h->as, HTTP_JSON);
+        http_stream_write(c, h, STR("{\"messages\":["));
+    }
+    if (v->messages.n > 0 && !h->as.head)
+        http_stream_write(c, h, buf_str(&v->messages));
+    v->is_stream = true;
+    buf_clear_free(&v->messages);
+}
+
+static void
+end_stream(struct conn *c, struct http_conn *h)
+{
+    struct http_values *v = h->call_state;
+    if (v->err != ERR_OK) {
+        conn_close(c); /* the status has been sent, so only a broken answer tells of the failure */
+        return;
+    }
+    buf_sayf(&v->messages, "],\"retained\":[%.*s]}\n", STR_ARG(buf_str(&v->retained)));
+    stream_messages(c, h);
+    if (h->as.head)
+        http_reply_stream_head(c, h, HTTP_JSON);
+    else
+        http_stream_end(c, h);
 }
 
 static void
@@ -42,6 +83,11 @@ send_answer(struct conn *c, struct http_conn *h)
 {
     struct http_values *v   = h->call_state;
     enum err            err = v->err;
+    conn_hold(c, 0);
+    if (v->is_stream) {
+        end_stream(c, h);
+        return;
+    }
     buf_reset(&h->text);
     render(&h->text, STR("{\"messages\":["));
     render(&h->text, buf_str(&v->messages));
@@ -68,13 +114,26 @@ static void
 continue_lookups(struct conn *c, struct http_conn *h)
 {
     struct http_values *v = h->call_state;
-    for (; v->err == ERR_OK && v->started < v->count && v->unanswered < LOOKUPS_MAX; v->started++) {
+    uint32_t lookups_max = v->is_stream || conn_answer_room(c) < BODIES_BYTES_MAX ? 1 : LOOKUPS_MAX;
+    for (; v->err == ERR_OK && v->started < v->count && v->unanswered < lookups_max; v->started++) {
+        if (v->is_stream && !conn_has_room(c))
+            break;
         enum err err = server_latest(c, v->topic[v->started], h->is_early, v->started);
+        if (err == ERR_BUSY && !server_refuses_reads(conn_server(c)))
+            break;
         v->unanswered += err == ERR_OK;
+        v->wait_ms = 0;
         note_result(v, err);
     }
-    if (v->unanswered == 0)
+    if (v->unanswered > 0)
+        return;
+    if (v->err != ERR_OK || v->started == v->count) {
         send_answer(c, h);
+        return;
+    }
+    if (v->wait_ms < WAIT_MS_MAX)
+        v->wait_ms = v->wait_ms > 0 ? 2 * v->wait_ms : WAIT_MS_MIN;
+    http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), v->wait_ms));
 }
 
 static void
@@ -85,20 +144,35 @@ add_retained(struct http_values *v, struct str topic)
 }
 
 static void
-add_message(struct http_values *v, const struct entry *e)
+add_message(struct conn *c, struct http_conn *h, const struct entry *e)
 {
-    struct entry cut   = *e;
-    size_t       bytes = BODIES_BYTES_MAX / v->count;
+    struct http_values *v     = h->call_state;
+    struct entry        cut   = *e;
+    size_t              bytes = BODIES_BYTES_MAX / v->count;
     /* Text that is cut between two characters is still text. */
     for (int i = 0; i < 3 && bytes < e->body.n && (e->body.p[bytes] & 0xc0) == 0x80; i++)
         bytes--;
     cut.body = str_cut(e->body, 0, bytes);
-    render(&v->messages, v->messages.n > 0 ? STR(",") : STR(""));
-    render_message(&v->messages, &cut, (struct str){NULL, 0});
+    render(&v->messages, v->found_count++ > 0 ? STR(",") : STR(""));
+    if (conn_must_share_body(c, &cut) && !h->as.head) {
+        size_t at;
+        buf_reset(&h->text);
+        render_message_around(&h->text, &cut, (struct str){NULL, 0}, &at);
+        render(&v->messages, str_cut(buf_str(&h->text), 0, at));
+        stream_messages(c, h);
+        conn_write_large(
+            c, &(struct large_body){cut.body, e->blob, "body", h->as.version_minor > 0, e->mark});
+        render(&v->messages, str_cut(buf_str(&h->text), at, h->text.n));
+    } else {
+        render_message(&v->messages, &cut, (struct str){NULL, 0});
+    }
     if (cut.body.n < e->body.n) {
         v->messages.n--; /* reopens the object */
         buf_sayf(&v->messages, ",\"whole_bytes\":%zu}", e->body.n);
     }
+    if (v->is_stream || (v->messages.n > SHORT_PAGE_BYTES && v->messages.n > conn_answer_room(c)))
+        stream_messages(c, h);
+    conn_hold(c, v->messages.n);
 }
 
 static void
@@ -108,7 +182,7 @@ on_latest(struct conn *c, struct http_conn *h, uint64_t ref, enum err err,
     struct http_values *v = h->call_state;
     v->unanswered--;
     if (err == ERR_OK) {
-        add_message(v, newest);
+        add_message(c, h, newest);
         if (!headers_have_retain(newest->headers)) { /* an older message may be retained */
             err = server_standing(c, v->topic[ref], STR(""), 1,
                                   h->is_early ? STANDING_EARLY : STANDING_ON_DISK, 0);
@@ -136,8 +210,11 @@ on_retained(struct conn *c, struct http_conn *h, enum err err, const struct page
     continue_lookups(c, h);
 }
 
-static const struct solo_call values_call = {
-    .latest = on_latest, .standing = on_retained, .ousted = http_call_abort, .close = free_values};
+static const struct solo_call values_call = {.latest   = on_latest,
+                                             .standing = on_retained,
+                                             .deadline = continue_lookups,
+                                             .ousted   = http_call_abort,
+                                             .close    = free_values};
 
 enum { TOPIC, EARLY };
 static const struct http_param rows[] = {
@@ -149,7 +226,11 @@ const struct http_params http_values_params = {HTTP_ROWS(rows)};
 static struct http_problem
 read_topics(const struct http_value *topics, struct http_values *v)
 {
-    uint8_t *room = v->room;
+    size_t bytes = 1;
+    HTTP_VALUES_EACH (topic, topics) {
+        bytes += topic->text.n;
+    }
+    uint8_t *room = v->room = mem_new(bytes);
     HTTP_VALUES_EACH (topic, topics) {
         if (v->count == VALUES_MAX)
             return (struct http_problem){

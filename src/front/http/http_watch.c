@@ -6,7 +6,8 @@
  *
  * A watch has no cursor, because which messages are outranked differs from broker to broker.  A
  * client that reconnects gets all values anew.  The broker makes use of that when values may have
- * changed without a message in the log, as by expiry, and ends the response. */
+ * changed without a message in the log, as by a deletion, and ends the response.  A value that
+ * expires is cleared with an empty message instead (watch_expiries.h). */
 #include "front/http/http_poll.h"
 
 #include "base/mem.h"
@@ -14,15 +15,15 @@
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
+#include "front/http/watch_expiries.h"
 #include "front/past.h"
 #include "front/render.h"
 
 enum {
     PAGE_BYTES = 256 << 10,
-    RETRY_MS   = 20,   /* the next page waits this long if the socket or the reader is busy */
+    RETRY_MS   = 20,   /* the next page waits this long if the server refuses reads */
     PING_MS    = 5000, /* also the longest time until the watch notices a change outside the log */
     AHEAD_MAX  = 1024, /* further topics repeat their changes since the start of the watch */
-    EXPIRIES_MAX = 1024, /* further values end the watch at their expiry, even if replaced */
 };
 
 enum watch_state { WATCH_FIRST_PAGE, WATCH_READING, WATCH_BETWEEN_PAGES, WATCH_FOLLOWING };
@@ -30,11 +31,6 @@ enum watch_state { WATCH_FIRST_PAGE, WATCH_READING, WATCH_BETWEEN_PAGES, WATCH_F
 struct value_ahead {
     uint64_t    topic_hash, lamport;
     struct mark mark;
-};
-
-struct value_expiry {
-    uint64_t    topic_hash;
-    struct wall at;
 };
 
 struct watch {
@@ -46,9 +42,7 @@ struct watch {
     struct value_ahead *ahead;
     uint32_t            ahead_count;
 
-    struct value_expiry *expiries; /* of the values that the client has */
-    uint32_t             expiry_count;
-    struct wall          first_unlisted_expiry;
+    struct watch_expiries expiries;
 };
 
 /* Returns a number that changes with each deletion, and with each value that a peer supplies. */
@@ -85,29 +79,35 @@ end_watch(struct conn *c, struct http_conn *h, enum err err)
 static void
 send_value(struct conn *c, struct http_conn *h, const struct entry *e)
 {
-    struct watch             *w      = h->call_state;
-    const struct value_expiry expiry = {hash64(e->topic), entry_expires(e)};
+    struct watch *w = h->call_state;
     http_stream_write_message(c, h, w->kind, e, STR(""));
-    for (uint32_t i = 0; i < w->expiry_count; i++)
-        if (w->expiries[i].topic_hash == expiry.topic_hash)
-            w->expiries[i] = w->expiries[--w->expiry_count];
-    if (e->body.n == 0 || expiry.at.ms >= w->first_unlisted_expiry.ms)
-        return;
-    if (w->expiry_count == EXPIRIES_MAX) {
-        w->first_unlisted_expiry = expiry.at;
-        return;
-    }
-    w->expiries = mem_resize(w->expiries, (w->expiry_count + 1) * sizeof *w->expiries);
-    w->expiries[w->expiry_count++] = expiry;
+    if (h->text.cap > SHORT_PAGE_BYTES) /* thousands of watches would each keep the longest value */
+        buf_clear_free(&h->text);
+    watch_expiries_note(&w->expiries, e);
 }
 
-static bool
-has_expired_value(const struct watch *w, struct wall now)
+static void
+clear_expired_values(struct conn *c, struct http_conn *h)
 {
-    for (uint32_t i = 0; i < w->expiry_count; i++)
-        if (w->expiries[i].at.ms <= now.ms)
-            return true;
-    return w->first_unlisted_expiry.ms <= now.ms;
+    struct watch *w = h->call_state;
+    for (struct entry e; watch_expiries_next(&w->expiries, &e);) {
+        if (!conn_has_room(c)) {
+            server_await_room(c, w->sub);
+            return;
+        }
+        send_value(c, h, &e);
+    }
+}
+
+static void
+note_value_ahead(struct conn *c, struct watch *w, const struct entry *e)
+{
+    struct watch_memory *memory = server_watch_memory(conn_server(c));
+    if (w->ahead_count == AHEAD_MAX || memory->ahead_bytes >= memory->bytes_max)
+        return;
+    w->ahead                   = mem_resize(w->ahead, (w->ahead_count + 1) * sizeof *w->ahead);
+    w->ahead[w->ahead_count++] = (struct value_ahead){hash64(e->topic), e->lamport, e->mark};
+    memory->ahead_bytes += sizeof *w->ahead;
 }
 
 static enum err
@@ -133,10 +133,8 @@ on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *pa
         const struct entry *e = &page->entry[i];
         if (!entry_is_expired(e, server_wall(s)) && !server_is_deleted(s, e))
             send_value(c, h, e);
-        if (e->live != 0 || vector_has(&h->after_vector, e->mark) || w->ahead_count == AHEAD_MAX)
-            continue;
-        w->ahead                   = mem_resize(w->ahead, (w->ahead_count + 1) * sizeof *w->ahead);
-        w->ahead[w->ahead_count++] = (struct value_ahead){hash64(e->topic), e->lamport, e->mark};
+        if (e->live == 0 && !vector_has(&h->after_vector, e->mark))
+            note_value_ahead(c, w, e);
     }
     buf_reset(&w->from);
     render(&w->from, next);
@@ -167,6 +165,8 @@ was_in_page(struct watch *w, const struct entry *e)
                                                 : e->lamport < sent->lamport)
             return true;
         w->ahead[i] = w->ahead[--w->ahead_count];
+        w->ahead    = mem_resize(w->ahead, (w->ahead_count + 1) * sizeof *w->ahead);
+        w->expiries.memory->ahead_bytes -= sizeof *w->ahead;
         break;
     }
     return false;
@@ -177,13 +177,15 @@ continue_watch(struct conn *c, struct http_conn *h)
 {
     struct watch *w = h->call_state;
     if (w->state == WATCH_BETWEEN_PAGES) {
-        w->state = WATCH_READING;
-        if (!conn_has_room(c) || request_page(c, h) != ERR_OK) {
-            w->state = WATCH_BETWEEN_PAGES;
+        if (!conn_has_room(c))
+            server_await_room(c, w->sub);
+        else if (request_page(c, h) == ERR_OK)
+            w->state = WATCH_READING;
+        else
             set_timer(c, h, RETRY_MS);
-        }
         return;
     }
+    clear_expired_values(c, h);
     for (struct entry e; w->state == WATCH_FOLLOWING && server_pull_with_expired(c, w->sub, &e);) {
         /* The client may have got the original of this copy, before the store could mark it. */
         bool may_have_loser = h->is_early && e.ruling == RULING_OUTRANKED &&
@@ -203,15 +205,16 @@ continue_watch(struct conn *c, struct http_conn *h)
 static void
 on_deadline(struct conn *c, struct http_conn *h)
 {
-    const struct watch *w = h->call_state;
+    struct watch *w = h->call_state;
     if (w->state != WATCH_FOLLOWING) {
         continue_watch(c, h);
     } else if (w->unlogged_version != find_unlogged_version(conn_server(c)) ||
-               has_expired_value(w, server_wall(conn_server(c)))) {
+               !watch_expiries_tick(&w->expiries, server_wall(conn_server(c)))) {
         end_watch(c, h, ERR_OK);
     } else {
         if (conn_has_room(c))
             http_stream_write(c, h, w->kind == HTTP_POLL_SSE ? STR(":\n\n") : STR("{}\n"));
+        clear_expired_values(c, h);
         set_timer(c, h, PING_MS);
     }
 }
@@ -225,7 +228,8 @@ free_watch(struct http_conn *h)
     buf_fini(&w->filter);
     buf_fini(&w->from);
     mem_free(w->ahead);
-    mem_free(w->expiries);
+    w->expiries.memory->ahead_bytes -= w->ahead_count * sizeof *w->ahead;
+    watch_expiries_fini(&w->expiries);
     mem_free(w);
 }
 
@@ -267,10 +271,8 @@ http_watch_begin(struct conn *c, struct http_conn *h, const struct http_ask *ask
     if (err != ERR_OK)
         return;
     struct watch *w = mem_new(sizeof *w);
-    *w              = (struct watch){.kind                  = kind,
-                                     .sub                   = sub,
-                                     .unlogged_version      = find_unlogged_version(s),
-                                     .first_unlisted_expiry = {INT64_MAX}};
+    *w = (struct watch){.kind = kind, .sub = sub, .unlogged_version = find_unlogged_version(s)};
+    watch_expiries_init(&w->expiries, server_watch_memory(conn_server(c)));
     render(&w->filter, filter);
     h->call       = &watch_call;
     h->call_state = w;

@@ -124,4 +124,7 @@ bool flight_give_up(struct flights *f, struct flight *flight);
  * sending.  The caller frees it with mem_free().  Returns NULL if the table is empty. */
 struct flight *flights_sorted(const struct flights *f);
 
+/* Returns the size of all tables of flights in this process. */
+size_t flights_bytes_used(void);
+
 #endif

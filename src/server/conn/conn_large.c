@@ -17,7 +17,7 @@
 #include "front/refusal.h"
 #include "server/server_private.h"
 
-enum { STALLED_MS = 10000 };
+enum { STALLED_MS = 10000, SHORT_PIECE_BYTES = 3 << 10 };
 
 struct large_source {
     struct sock_source source;
@@ -38,13 +38,29 @@ record_progress(struct large_source *l)
     l->progress_at = server_now(s);
 }
 
+static void
+swap_buffers(struct connections *all, struct pieces *p)
+{
+    const struct buf text = p->text, chunk = p->chunk;
+    p->text          = all->piece_text;
+    p->chunk         = all->piece_chunk;
+    all->piece_text  = text;
+    all->piece_chunk = chunk;
+}
+
+/* The socket copies at once what it cannot send of a piece.  A stalled client keeps only that rest,
+ * so the pieces become short when many clients stall. */
 static enum err
 next_piece(struct sock_source *of, struct str *piece)
 {
     struct large_source *l = (struct large_source *)of;
     record_progress(l);
+    bool is_short         = conn_answer_room(l->conn) / CONN_ROOM_SHARE < PIECE_BYTES;
+    l->pieces.piece_bytes = is_short ? SHORT_PIECE_BYTES : PIECE_BYTES;
+    swap_buffers(&l->conn->server->conns, &l->pieces);
     enum err e = pieces_next(&l->pieces, piece);
-    of->left   = pieces_left(&l->pieces);
+    swap_buffers(&l->conn->server->conns, &l->pieces);
+    of->left = pieces_left(&l->pieces);
     return e;
 }
 
@@ -67,7 +83,7 @@ find_shared_body(const struct server *s, const struct large_body *body)
     {
         const struct large_body *have = &SOURCE(at)->pieces.body;
         if (body->mark.stream == 0 || have->mark.stream != body->mark.stream ||
-            have->mark.seq != body->mark.seq)
+            have->mark.seq != body->mark.seq || have->bytes.n != body->bytes.n)
             continue;
         shared.bytes = have->bytes;
         shared.blob  = have->blob;
@@ -109,6 +125,19 @@ conn_write_large(struct conn *c, const struct large_body *body)
     sock_write_source(c->sock, &l->source);
     c->longs++;
     close_stalled_reader(s);
+}
+
+bool
+conn_must_share_body(const struct conn *c, const struct entry *e)
+{
+    return entry_is_large(e) ||
+           (e->blob && e->body.n > SHORT_PAGE_BYTES && e->body.n > conn_answer_room(c) / 2);
+}
+
+bool
+server_lacks_page_memory(const struct server *s)
+{
+    return blob_bytes_used() > s->memory.tail_bytes + s->memory.large_bytes / 2;
 }
 
 bool

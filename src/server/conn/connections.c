@@ -16,6 +16,7 @@ connections_init(struct server *s)
     list_init(&all->parked);
     list_init(&all->longs);
     input_init(s);
+    read_turns_init(s);
     client_rates_init(s);
     all->refusals = refusal_log_new();
     delivery_init(&all->out, s->facts.cluster);
@@ -27,6 +28,7 @@ connections_fini(struct connections *all)
 {
     for (uint32_t i = 0; i < all->policy_count; i++)
         config_section_drop(all->policy[i].section);
+    read_turns_fini(&all->turns);
     client_rates_fini(&all->rates);
     delivery_clear(&all->out);
     tls_keys_free(all->tls);
@@ -35,4 +37,6 @@ connections_fini(struct connections *all)
     pool_fini(&all->subs);
     pool_fini(&all->waits);
     buf_fini(&all->refusal);
+    buf_fini(&all->piece_text);
+    buf_fini(&all->piece_chunk);
 }

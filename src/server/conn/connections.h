@@ -12,6 +12,7 @@
 #include "server/conn/deliver.h"
 #include "server/conn/certificates.h"
 #include "server/conn/listener_policy.h"
+#include "server/conn/read_turns.h"
 #include "server/conn/localhost.h"
 
 struct config;
@@ -98,6 +99,11 @@ struct connections {
      * client counts only while it has at least CONN_ROOM_BYTES (256 KiB) of other output. */
     size_t unsent;
     size_t held; /* output that fronts are building or keep back: see conn_hold() */
+
+    struct buf piece_text, piece_chunk; /* lent to the large body whose piece is sent next */
+
+    struct read_turns   turns;
+    struct watch_memory watches;
 
     struct refusal_log *refusals;
     struct loop_timer   refusals_timer; /* runs while the log owes a sum */

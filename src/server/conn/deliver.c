@@ -40,6 +40,17 @@ delivery_cached_bytes(const struct delivery *d)
 
 /* ---- one entry ---- */
 
+/* The next flush may make room without blocking. No event would report that, so the connection is
+ * checked again. */
+void
+server_await_room(struct conn *c, struct sub *sub)
+{
+    if (sub->stalled.next == &sub->stalled)
+        list_push_back(&c->stalled, &sub->stalled);
+    conn_recheck(c);
+    loop_again(c->server->loop);
+}
+
 /* Fetches the subscription's next entry from the engine. Returns false if there is none yet. If the
  * connection has no room or the turn has no time left, the subscription is marked as stalled, and
  * is resumed later. */
@@ -51,13 +62,8 @@ pull_entry(struct conn *c, struct sub *sub, struct entry *entry)
         return false;
     bool is_late = budget_is_spent(&s->share, 1);
     if (!conn_has_room(c) || is_late) {
-        if (sub->stalled.next == &sub->stalled)
-            list_push_back(&c->stalled, &sub->stalled);
+        server_await_room(c, sub);
         s->engine->stall(s, sub->session);
-        /* The next flush may make room without blocking. No event would report that, so the
-         * connection is checked again. */
-        conn_recheck(c);
-        loop_again(s->loop);
         sub->is_late = is_late;
         /* Slow the publishers of live messages down, so that they publish no more in a turn than
          * can be delivered by its end. */

@@ -26,8 +26,8 @@ server_limit_text(const struct conn *c, enum server_limit limit)
         return "4096 requests already wait for copies or for a cursor, which is the limit: try "
                "again later, or use another broker";
     case LIMIT_LATEST:
-        return "1024 requests for newest messages already wait for the disk, which is the limit: "
-               "try again";
+        return "too many requests for newest or retained messages already wait for the disk: try "
+               "again";
     case LIMIT_TOPICS:
     case LIMIT_LINKS:
         break;

@@ -77,10 +77,10 @@ struct embedded {
      * thousands of subscribers. */
     uint32_t receipts;
 
-    /* The numbers of pending requests.  The first three count the jobs for lists of topics, newest
-     * messages and retained messages, and each has a limit.  `copies_waiting` counts the awaits for
+    /* The numbers of pending requests.  The first two count the jobs for lists of topics and for
+     * newest messages, and each has a limit.  `copies_waiting` counts the awaits for
      * copies on peers, which delay a stop. */
-    uint32_t topics_waiting, latest_waiting, standing_waiting, copies_waiting;
+    uint32_t topics_waiting, latest_waiting, copies_waiting;
 
     /* order.c: the conns whose live publish waits for a stored one, linked by their `busy`; and the
      * wills that this broker has published lately, indexed by the hash of the client id. */

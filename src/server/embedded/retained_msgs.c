@@ -146,7 +146,6 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     struct read_job *j = mem_new(sizeof *j);
     j->kind            = READS_RETAINED_MSGS;
     j->retained_msgs   = *job;
-    s->embedded->standing_waiting++;
     s->counters.reads++;
     const struct retained_query query = {
         buf_str(&job->filter), buf_str(&job->from), job->readable, job->bytes_max, NULL, NULL};
@@ -189,7 +188,6 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     bool                     is_asked  = c && !conn_is_closing(c) && s->life != LIFE_CLOSED;
     struct str               next      = buf_str(&of->next);
     bool                     is_hidden = is_asked && next.n > 0 && !conn_may_read(c, next);
-    s->embedded->standing_waiting--;
     retained_table_fini(&of->snapshot.table);
     retained_table_fini(&of->ahead_snapshot.table);
     read_ahead_drop(of->ahead);
@@ -223,6 +221,7 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
         c->front->standing(c, of->ref, j->err, j->page, buf_str(&of->next));
         conn_count_unsent(c);
     }
+    read_turns_on_end(s, of->scope, j->page ? blob_bytes(j->page) : 0);
     page_drop(j->page);
     readable_drop(&of->readable);
     buf_fini(&of->filter);
@@ -234,8 +233,7 @@ static enum err
 start_job(struct conn *c, struct str filter, struct str from, struct retained_msg_job job)
 {
     struct server *s = c->server;
-    if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX || server_is_output_full(s))
-        return ERR_BUSY;
+    read_turns_on_start(s, job.scope);
     job.conn = pool_handle(c);
     if (job.ahead)
         blob_keep(job.ahead);
@@ -250,8 +248,8 @@ start_job(struct conn *c, struct str filter, struct str from, struct retained_ms
 }
 
 enum err
-embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
-                  enum standing_scope scope, uint64_t ref)
+embedded_start_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
+                        enum standing_scope scope, uint64_t ref)
 {
     const struct retained_msg_job job = {.ref = ref, .bytes_max = bytes, .scope = scope};
     return start_job(c, filter, from, job);
@@ -261,8 +259,14 @@ enum err
 server_standing_ahead(struct conn *c, struct str filter, size_t bytes, struct read_ahead *ahead,
                       uint64_t ref)
 {
-    const struct retained_msg_job job = {
-        .ref = ref, .bytes_max = bytes, .scope = STANDING_EARLY, .ahead = ahead};
-    return server_broker(c->server) ? start_job(c, filter, STR(""), job)
-                                    : server_standing(c, filter, STR(""), bytes, job.scope, ref);
+    struct server                *s   = c->server;
+    const struct retained_msg_job job = {.ref       = ref,
+                                         .bytes_max = read_turns_page_bytes(c, bytes),
+                                         .scope     = STANDING_EARLY,
+                                         .ahead     = ahead};
+    /* may_match() is valid only now, so a read that has to wait for its turn reads nothing ahead.
+     */
+    if (!server_broker(s) || server_is_output_full(s) || !read_turns_are_free(s, job.scope))
+        return server_standing(c, filter, STR(""), bytes, job.scope, ref);
+    return start_job(c, filter, STR(""), job);
 }

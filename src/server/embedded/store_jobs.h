@@ -26,7 +26,7 @@
 #include "server/embedded/embedded.h"
 
 /* Reads of retained messages that may be under way at once; a further request gets BUSY. */
-enum { RETAINED_MSG_JOBS_MAX = 1024 };
+enum { RETAINED_MSG_JOBS_MAX = 2 * READS_MAX }; /* the two lanes of conn/read_turns.h */
 /* Reads of ranges that take turns on the reader's thread; further ones wait. */
 enum { RANGES_RUNNING_MAX = 8 };
 

@@ -96,8 +96,8 @@ def test_a_deletion_ends_the_watch(broker):
 
 
 @pytest.mark.long
-def test_only_the_expiry_of_a_present_value_ends_the_watch(broker):
-    # Broken if a watcher keeps a value that the broker no longer has, or reconnects for one that was replaced.
+def test_only_the_expiry_of_a_present_value_clears_it(broker):
+    # Broken if a watcher keeps a value that the broker no longer has, or loses one that has replaced it.
     expiring = {"topic": "c/a", "body": "1", "retain": True, "expire": "3s"}
     with watch(broker, "c/%23") as stream:
         assert values(stream) == []
@@ -105,9 +105,23 @@ def test_only_the_expiry_of_a_present_value_ends_the_watch(broker):
         stream.reads('"body":"2"')
         assert [stream.row(), stream.row()] == [{}, {}]
         publish_lines(broker, [expiring])
-        assert next_row(stream)["body"] == "" or "" in (stream.line() for _ in range(10))
+        assert "" in (stream.row().get("body") for _ in range(5))
     with watch(broker, "c/%23") as stream:
         assert values(stream) == []
+
+
+@pytest.mark.long
+def test_one_expiry_among_many_values_sends_one_line(broker):
+    # Broken if an expiry ends the watch, so that the client gets all other values again.
+    publish_lines(broker, [{"topic": f"c/{i}", "body": "x", "retain": True, "expire": "1h"} for i in range(3000)])
+    with watch(broker, "c/%23") as stream:
+        assert len(values(stream)) == 3000
+        [short] = publish_lines(broker, [{"topic": "c/short", "body": "1", "retain": True, "expire": "2s"}])
+        while (row := next_row(stream))["body"]:
+            assert row["id"] == short
+        assert (row["id"], row["topic"], row["retain"]) == (short, "c/short", True)
+        broker.publish("c/0", "new", headers=RETAIN)
+        assert next_row(stream)["body"] == "new"
 
 
 @pytest.mark.skipif(JETSTREAM, reason="that engine has no partitions")

@@ -460,7 +460,7 @@ mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         has_room = finish_flight(c, m, flight, p->reason) || was_full;
     else
         has_room = p->type == MQTT_PUBCOMP && mqtt_packet_ids_on_pubcomp(m->session, p->id);
-    if (has_room) {
+    if (has_room || m->session->retained) { /* retained messages may have a smaller window */
         mqtt_deliver(c, m);
         mqtt_shares_deliver(m->session);
     }

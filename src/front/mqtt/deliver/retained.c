@@ -17,6 +17,7 @@
 #include "front/mqtt/persist/save.h"
 #include "front/past.h"
 #include "front/read_ahead.h"
+#include "front/value_reads.h"
 
 #include <stdlib.h>
 
@@ -32,6 +33,8 @@ enum {
     AHEAD_TEXT_BYTES_MAX = 1 << 20,
     AHEAD_SHAPES_MAX     = 16,
     PAGES_PER_TURN       = 250,
+    /* The window for retained messages while the flights of all clients take much memory. */
+    SHORT_WINDOW = 32,
 };
 
 /* Progress in sending retained messages.  A session has one only while some are pending. */
@@ -99,6 +102,16 @@ drop_page(struct retained_sender *r)
     r->next         = 0;
     r->is_requested = false;
     r->serial       = 0;
+}
+
+/* The next read begins with the first message that has not been sent. */
+static void
+release_pages(struct retained_sender *r)
+{
+    if (r->page && r->next < r->page->count)
+        set_text(&r->from, r->page->entry[r->next].topic);
+    drop_page(r);
+    drop_ahead(r);
 }
 
 static void
@@ -245,10 +258,7 @@ mqtt_retained_on_disconnect(struct retained_sender *r)
 {
     if (!r)
         return;
-    if (r->page && r->next < r->page->count)
-        set_text(&r->from, r->page->entry[r->next].topic);
-    drop_page(r);
-    drop_ahead(r);
+    release_pages(r);
     server_timer(r->session->server, &r->timer, MONO_NEVER);
 }
 
@@ -337,6 +347,16 @@ is_due_in_pass(const struct retained_sender *r, const struct subscription *subsc
     return is_in_pass && e->body.n > 0 && mqtt_past_is_skipped(server, subscription, e);
 }
 
+/* A client that acknowledges nothing would keep 224 KiB of flights. */
+static bool
+exceeds_short_window(struct conn *c, const struct mqtt_conn *m,
+                     const struct subscription *subscription)
+{
+    const struct flights *f = &m->session->flights;
+    return subscription->qos > 0 && f->count >= SHORT_WINDOW + f->awaited_count &&
+           flights_bytes_used() > server_watch_memory(conn_server(c))->bytes_max;
+}
+
 /* Sends the rest of the current page.  Returns false if it has to wait, as for the client's window.
  */
 static bool
@@ -345,7 +365,7 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
 {
     for (; r->next < r->page->count; r->next++) {
         const struct entry *e = &r->page->entry[r->next];
-        if (!mqtt_may_send(c, m))
+        if (!mqtt_may_send(c, m) || exceeds_short_window(c, m, subscription))
             return false; /* until the client acknowledges a message */
         if (!conn_may_read(c, e->topic))
             continue;
@@ -443,14 +463,14 @@ request_page(struct conn *c, struct retained_sender *r)
 {
     enum standing_scope scope  = choose_scope(c, r);
     struct str          filter = buf_str(&r->filter), from = buf_str(&r->from);
+    size_t bytes = server_lacks_page_memory(conn_server(c)) ? SHORT_PAGE_BYTES : PAGE_BYTES;
     drop_ahead(r);
     if (scope == STANDING_EARLY && from.n == 0)
         prepare_ahead(r);
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
-    r->serial       = ++mqtt_server_of(c)->retained_read_count;
-    enum err e      = r->ahead.read
-                          ? server_standing_ahead(c, filter, PAGE_BYTES, r->ahead.read, r->serial)
-                          : server_standing(c, filter, from, PAGE_BYTES, scope, r->serial);
+    r->serial  = ++mqtt_server_of(c)->retained_read_count;
+    enum err e = r->ahead.read ? server_standing_ahead(c, filter, bytes, r->ahead.read, r->serial)
+                               : server_standing(c, filter, from, bytes, scope, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);
@@ -515,8 +535,11 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
             finish_subscription(r, subscription);
             continue;
         }
-        if (!await_page(c, r) || !send_page(c, m, r, subscription))
+        if (!await_page(c, r) || !send_page(c, m, r, subscription)) {
+            if (r->page && r->next < r->page->count && server_lacks_page_memory(conn_server(c)))
+                release_pages(r);
             return false;
+        }
         bool is_last = r->is_last;
         drop_page(r);
         if (is_last)

@@ -14,6 +14,7 @@
 #include "front/mqtt/trail.h"
 #include "front/mqtt/wills/wills.h"
 #include "front/sender.h"
+#include "front/value_reads.h"
 
 #include <string.h>
 
@@ -128,7 +129,7 @@ mqtt_write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
         .id       = s->id,
         .topic    = alias != 0 && !is_new ? STR("") : s->entry->topic,
         .payload  = s->entry->body,
-        .is_large = entry_is_large(s->entry),
+        .is_large = s->is_retained ? conn_must_share_body(c, s->entry) : entry_is_large(s->entry),
     };
     if (m->version == MQTT_5) {
         sent.properties = m->has_trails || m->wants_sender ? STR("") : s->meta.properties;
