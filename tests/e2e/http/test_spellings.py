@@ -96,7 +96,7 @@ def test_a_second_value_is_refused_only_if_it_would_be_lost(broker):
     # Broken if a group silently lacks a topic, or a harmless repeat makes a request fail.
     for method, target, status in (
         ("POST", "/groups/g?topic=a&topic=%61", 200),
-        ("POST", "/groups/g?topic=a&topic=b", 409),
+        ("POST", "/groups/g?topic=b&topic=a", 409),
         ("POST", "/topics/t?acks=1&acks=all", 400),
         ("POST", "/topics/t?acks=all&acks=1", 201),
         ("GET", "/readings?filter=a&filter=b", 400),
