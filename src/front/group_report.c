@@ -100,8 +100,8 @@ group_report_warning(const struct group *g, enum group_warning w,
         break;
     case GROUP_WARNING_TOPICS:
         snprintf(rest, room,
-                 "was created twice with different topics, and keeps those of the first creation: "
-                 "give the other topics a group of their own");
+                 "was created twice with different topics or ordered_by, and keeps those of the "
+                 "first creation: give the other workers a group of their own");
         break;
     case GROUP_WARNING_SKIPPED:
         snprintf(rest, room,

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "core/groups/groups_part.h"
+#include "core/topics/deletions.h"
 #include "core/topics/filter.h"
 
 #include <stdlib.h>
@@ -45,7 +46,7 @@ struct creation {
     struct str            filter; /* borrowed from `body` */
     bool                  is_view;
     struct mark          *exceptions; /* sorted */
-    size_t                exception_count;
+    uint32_t              exception_count;
 };
 
 struct merge {
@@ -261,8 +262,8 @@ parse_progress(struct creation *c, struct str text)
     c->exceptions = mem_new((text.n / 4 + 1) * sizeof *c->exceptions); /* "1 1 " is the shortest */
     for (struct mark m; group_parse_mark(&text, &m);)
         c->exceptions[c->exception_count++] = m;
+    c->exception_count = deletion_sort_marks(c->exceptions, c->exception_count, false);
     c->exceptions = mem_resize(c->exceptions, (c->exception_count + 1) * sizeof *c->exceptions);
-    qsort(c->exceptions, c->exception_count, sizeof *c->exceptions, compare_marks);
     return true;
 }
 
@@ -281,8 +282,8 @@ parse_creation(uint64_t author, struct str body)
     memcpy(&c->facts, numbers, sizeof numbers);
     if (is_valid && c->facts.ordered_by <= TOPIC_LEVELS_MAX &&
         group_parse_vector(&body, &c->start) && group_parse_number(&body, &bytes) &&
-        bytes < body.n && (bytes == 0 || parse_progress(c, str_cut(body, 0, bytes)))) {
-        c->filter = str_cut(body, bytes, body.n);
+        bytes < body.n && (bytes == 0 || parse_progress(c, str_cut(body, 0, (size_t)bytes)))) {
+        c->filter = str_cut(body, (size_t)bytes, body.n);
         return c;
     }
     free_creation(c);
@@ -365,11 +366,13 @@ find_own_facts(const struct group *g, const struct survey *s)
                     : guess_facts(g, g->mark, g->defined_at, g->since, g->options.ordered_by);
 }
 
+/* A creator that was behind may have raised the start since it wrote its record. */
 static void
 take_view(struct group *g, const struct survey *s)
 {
     const struct creation_facts own = find_own_facts(g, s);
-    add_own_record(g, ~g->all->writer, &own, s->first ? &s->first->start : &g->start,
+    add_own_record(g, ~g->all->writer, &own,
+                   s->first && !own.is_behind ? &s->first->start : &g->start,
                    s->first ? s->first->filter : group_filter(g), g);
 }
 
@@ -573,7 +576,7 @@ group_merge_job(struct group *g, const struct entry *job)
     struct merge *m          = &g->creations->merge;
     bool          looks_done = group_is_done(g, job->mark);
     bool          is_old     = !is_in_scope(first, job) && !follows_creation(g, job->mark);
-    bool          is_viewed = false, is_in_all_scopes = true;
+    bool          is_viewed = false, is_in_all_scopes = !vector_has(&g->start, job->mark);
     CREATIONS_EACH(c, g)
     {
         bool is_in = is_in_scope(c, job);
@@ -646,7 +649,8 @@ group_end_merge(struct group *g, const struct group_publisher *to)
                    (s.has_first_view || skipped <= DOUBTFUL_MAX);
     uint64_t removed = !reopens && s.has_first_view ? skipped : 0;
     CREATIONS_EACH(c, g)
-    warnings |= (uint64_t)!str_eq(c->filter, s.first->filter) << GROUP_WARNING_TOPICS;
+    if (!str_eq(c->filter, s.first->filter) || c->facts.ordered_by != s.first->facts.ordered_by)
+        warnings |= UINT64_C(1) << GROUP_WARNING_TOPICS;
     warnings |= (uint64_t)(skipped > 0 && !reopens) << GROUP_WARNING_SKIPPED;
 
     bool is_ok = reopens ? publish_reopening(g, s.first, to)

@@ -28,7 +28,7 @@ enum group_warning {
     GROUP_WARNING_LATE,      /* the oldest job is older than `alarm_after_ms` */
     GROUP_WARNING_DEAD_RETENTION, /* retention is about to take a dead letter */
     /* Each broker takes these two from the records of groups_creations.h. */
-    GROUP_WARNING_TOPICS,  /* a second creation has named other filters */
+    GROUP_WARNING_TOPICS,  /* a second creation has named other filters, or another order */
     GROUP_WARNING_SKIPPED, /* its start has skipped jobs that are not handed out */
     GROUP_WARNINGS
 };

@@ -157,6 +157,60 @@ SCENARIO(a_broker_from_an_old_backup_reopens_no_old_message)
     expect_text(work(A, 9), "1 2 3");
 }
 
+/* When C catches up with B, it moves its start past the job. */
+SCENARIO(a_start_that_was_moved_after_the_creation_skips_no_job_of_the_first)
+{
+    start_cluster(3);
+    stop_broker(C);
+    net_isolate(1u << A);
+    net_isolate(1u << C);
+    start_broker(C);
+    call(C, "?topic=job", "new");
+    call(A, "?topic=job&start=earliest", "new");
+    post(B, "job", "1");
+    net_heal_all();
+    net_isolate(1u << A);
+    world_run_for(MERGE_MS);
+    meet();
+    expect_text(work(A, 9), "1");
+}
+
+SCENARIO(another_order_of_the_second_creation_gets_a_warning)
+{
+    start_cluster(2);
+    split();
+    call(A, "?topic=job/%23", "new");
+    call(B, "?topic=job/%23&ordered_by=2", "new");
+    meet();
+    expect_text(text_of("%s %s", shown(B, "ordered_by"), shown(A, "warnings.0.code")),
+                "0 other_topics");
+}
+
+/* Returns the request that finishes the job which a worker takes now. */
+static const char *
+take_for_later(uint32_t broker)
+{
+    struct request *take = expect_http(200, broker, "POST /groups/g/take?wait=10", "");
+    return text_of("POST /groups/g/done?id=%s&lease_token=%s", member_of(take, "messages.0.id"),
+                   member_of(take, "messages.0.lease_token"));
+}
+
+SCENARIO(a_done_counts_after_the_creations_have_merged)
+{
+    start_cluster(2);
+    split();
+    call(A, "?topic=job&lease=5m", "new");
+    post(B, "job", "skipped");
+    call(B, "?topic=job&lease=5m", "new");
+    post(A, "job", "a");
+    post(B, "job", "b");
+    const char *at_a = take_for_later(A), *at_b = take_for_later(B);
+    meet();
+    expect_http(200, A, at_a, "");
+    expect_http(200, B, at_b, "");
+    expect_text(work(A, 9), "skipped");
+}
+
 /* ---- finished jobs ---- */
 
 SCENARIO(a_new_coordinator_counts_no_finished_job_that_has_expired)
@@ -178,10 +232,7 @@ SCENARIO(a_late_done_counts_at_any_broker_unless_another_worker_has_the_job)
     call(A, "?topic=job&lease=1s&retry=0s", "new");
     for (uint32_t round = 0; round < 3; round++) {
         post(A, "job", "1");
-        struct request *take = expect_http(200, A, "POST /groups/g/take", "");
-        const char     *done =
-            text_of("POST /groups/g/done?id=%s&lease_token=%s", member_of(take, "messages.0.id"),
-                    member_of(take, "messages.0.lease_token"));
+        const char *done = take_for_later(A);
         world_run_for(3000);
         if (round == 2)
             expect_http(200, B, "POST /groups/g/take", "");
