@@ -33,9 +33,11 @@ closed_at(const struct judge *j, const struct connection *c)
 static void
 check_is_closed(struct judge *j, const struct connection *old)
 {
+    /* The close of a broker that stops is lost if its machine leaves the network. */
+    int64_t old_until = earlier_of(
+        closed_at(j, old), timeline_next(j->timeline, STOPS, 1u << old->broker, old->accepted_at));
     for (const struct connection *c = old; (c = judge_next_accepted(c));) {
-        int64_t both_until =
-            earlier_of(earlier_of(closed_at(j, old), c->ended_at), j->history->ended_at);
+        int64_t both_until = earlier_of(earlier_of(old_until, c->ended_at), j->history->ended_at);
         int64_t from = earlier_of(c->opened_at, old->accepted_at), due = c->accepted_at + PROMPT_MS;
         if (both_until <= due)
             continue;

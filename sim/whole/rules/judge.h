@@ -128,7 +128,7 @@ bool judge_has_changed_brokers(const struct connection *from, const struct conne
 bool judge_was_not_saved(const struct judge *j, uint32_t broker, int64_t at);
 /* Did the client take its session to a broker that this subscription had not reached? */
 bool judge_left_interest_behind(const struct judge *j, const struct interest *i);
-/* After a crash in the middle of a commit, only peers may have the message.  Were they out of the
+/* After a commit that has failed or crashed, only peers may have the message.  Were they out of the
  * broker's reach before the repeat? */
 bool judge_was_left_with_peers(const struct judge *j, const struct attempt *first,
                                const struct attempt *again);

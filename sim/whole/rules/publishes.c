@@ -132,15 +132,17 @@ judge_was_left_with_peers(const struct judge *j, const struct attempt *first,
 {
     const struct timeline *t      = j->timeline;
     uint32_t               broker = 1u << first->broker;
-    int64_t                crash  = timeline_next(t, CRASHES, broker, first->sent_at);
     int64_t                to     = again->sent_at + LATENCY_MS;
-    if (crash > to || !(timeline_were_apart(t, crash, to) || timeline_were_two_down(t, crash, to)))
+    int64_t                broken = may_have_failed(j, first) ? first->sent_at
+                                                              : timeline_next(t, CRASHES, broker, first->sent_at);
+    if (broken > to ||
+        !(timeline_were_apart(t, broken, to) || timeline_were_two_down(t, broken, to)))
         return false;
     EACH_LINKED(copy, c, first->message->copies)
-        if (c->origin == first->broker && c->stored_at <= crash + LATENCY_MS &&
-            c->stored_at >= crash - LATENCY_MS)
+        if (c->origin == first->broker && c->stored_at <= broken + LATENCY_MS &&
+            c->stored_at >= broken - LATENCY_MS)
             return true;
-    return timeline_lasted(t, STALLS, broker, crash - LATENCY_MS, crash);
+    return timeline_lasted(t, STALLS, broker, broken - LATENCY_MS, broken);
 }
 
 /* Counts the repeated attempts whose broker may not have finished the commit. */
