@@ -13,14 +13,6 @@ slot_of(const struct flights *f, uint16_t id)
     return &f->at[id & (f->cap - 1)];
 }
 
-static _Atomic size_t slots_used;
-
-size_t
-flights_bytes_used(void)
-{
-    return slots_used * sizeof(struct flight);
-}
-
 /* Doubles the table.  No flights collide, because ids that differ in their low bits still differ
  * when one more bit counts. */
 static void
@@ -32,16 +24,21 @@ grow_table(struct flights *f)
     for (uint32_t i = 0; i < old.cap; i++)
         if (old.at[i].id != 0)
             *slot_of(f, old.at[i].id) = old.at[i];
-    slots_used += f->cap - old.cap;
+    if (f->total_bytes)
+        *f->total_bytes += (f->cap - old.cap) * sizeof *f->at;
     mem_free(old.at);
 }
 
 void
 flights_free(struct flights *f)
 {
-    slots_used -= f->cap;
+    if (f->total_bytes)
+        *f->total_bytes -= f->cap * sizeof *f->at;
     mem_free(f->at);
-    *f = (struct flights){.id_last = f->id_last, .id_first = f->id_first, .id_count = f->id_count};
+    *f = (struct flights){.id_last     = f->id_last,
+                          .id_first    = f->id_first,
+                          .id_count    = f->id_count,
+                          .total_bytes = f->total_bytes};
 }
 
 struct flight *

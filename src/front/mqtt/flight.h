@@ -54,11 +54,13 @@ struct flights {
     /* The window of consecutive ids from which flight_add() chooses.  If id_first is 0, it chooses
      * from all ids. */
     uint16_t id_first, id_count;
+    /* If it is not NULL, the table counts its slots in this sum of the whole broker. */
+    _Atomic size_t *total_bytes;
 };
 
 /* Removes all flights and frees the slots, but not the struct itself.  The table is then empty and
- * stays usable.  Every field is zero except id_last and the window, so the packet ids continue
- * where they stopped. */
+ * stays usable.  Every field is zero except total_bytes, id_last and the window, so the packet ids
+ * continue where they stopped. */
 void flights_free(struct flights *f);
 
 /* Searches the window for an id that is not in flight.  Returns 0 if there is none. */
@@ -123,8 +125,5 @@ bool flight_give_up(struct flights *f, struct flight *flight);
 /* Returns an array with copies of all f->count flights, sorted by lsn and then by the order of
  * sending.  The caller frees it with mem_free().  Returns NULL if the table is empty. */
 struct flight *flights_sorted(const struct flights *f);
-
-/* Returns the size of all tables of flights in this process. */
-size_t flights_bytes_used(void);
 
 #endif

@@ -519,7 +519,8 @@ struct mqtt_server {
     /* Requests for a page of retained messages so far; gives each request its serial. */
     uint64_t retained_read_count;
 
-    size_t owed_bytes; /* of all sessions (owed.h) */
+    size_t         owed_bytes;   /* of all sessions (owed.h) */
+    _Atomic size_t flight_bytes; /* of their tables of flights, which threads also grow */
 
     /* counts.sessions is not kept up to date; mqtt_server_counts() takes it from the map. */
     struct mqtt_counts counts;

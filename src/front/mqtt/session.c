@@ -57,10 +57,11 @@ mqtt_session_new(struct mqtt_server *mqtt, struct str client)
     struct mqtt_session *s = mem_new(sizeof *s + client.n);
     *s                     = (struct mqtt_session){MQTT_SESSION_LAZY_PARTS};
     memcpy(s + 1, client.p, client.n);
-    s->client = (struct str){(const uint8_t *)(s + 1), client.n};
-    s->hash   = hash64(client);
-    s->server = mqtt->server;
-    s->id     = mqtt_random(mqtt);
+    s->client              = (struct str){(const uint8_t *)(s + 1), client.n};
+    s->hash                = hash64(client);
+    s->server              = mqtt->server;
+    s->id                  = mqtt_random(mqtt);
+    s->flights.total_bytes = &mqtt->flight_bytes;
     list_init(&s->save_link);
     list_init(&s->commit_link);
     list_init(&s->sys_link);

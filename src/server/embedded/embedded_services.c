@@ -82,8 +82,9 @@ get_coordination(const struct server *s, struct coordination *out)
     if (out->is_alone && out->token.epoch == 0)
         out->token = (struct token){1, roster_member(r, ROSTER_SELF)->addr, server_nonce(s)};
     out->slow = 0;
-    for (uint8_t i = 0; i < MEMBERS_MAX; i++) {
-        if (!(near >> i & 1) || !roster_member(r, i))
+    for (uint32_t rest = near; rest != 0; rest &= rest - 1) {
+        const uint8_t i = (uint8_t)__builtin_ctz(rest);
+        if (!roster_member(r, i))
             continue;
         out->slow |= (uint32_t)(broker_illness(b, i) == ILLNESS_SLOW) << out->count;
         out->reachable[out->count++] = roster_member(r, i)->addr;

@@ -37,7 +37,7 @@ cut_off_begin(struct server *s)
             continue;
         all->member[all->count++] = addr;
         tracef(TRACE_INFO,
-               "closed the link with %.*s:%u, which was not made with a present cluster key",
+               "closed the link with %.*s:%u, whose cluster key this broker no longer accepts",
                STR_ARG(roster_host(m)), addr.port);
     }
 }
@@ -71,8 +71,9 @@ cut_off_report(struct server *s)
         addr_text(addr, address);
         if (m)
             tracef(TRACE_WARN,
-                   "the member %.*s:%u is cut off from this broker, because it has not shown a "
-                   "present cluster key: give it the same cluster-key, or run 'hearsay forget %s' "
+                   "the member %.*s:%u is cut off from this broker, because it uses none of "
+                   "this broker's cluster keys: give it the same cluster-key, or run 'hearsay "
+                   "forget %s' "
                    "once all other brokers have this key alone",
                    STR_ARG(roster_host(m)), addr->port, address);
     }

@@ -354,7 +354,7 @@ exceeds_short_window(struct conn *c, const struct mqtt_conn *m,
 {
     const struct flights *f = &m->session->flights;
     return subscription->qos > 0 && f->count >= SHORT_WINDOW + f->awaited_count &&
-           flights_bytes_used() > server_watch_memory(conn_server(c))->bytes_max;
+           *f->total_bytes > server_watch_memory(conn_server(c))->bytes_max;
 }
 
 /* Sends the rest of the current page.  Returns false if it has to wait, as for the client's window.
