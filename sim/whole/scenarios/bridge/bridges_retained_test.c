@@ -380,7 +380,7 @@ expect_winner_after_two_crashes(void)
         post(runner, "other", "x");
     retain(runner, "t", "winner");
     expect_soon(retained(HUB, "t"), "winner");
-    machine_kill(runner);
+    machine_cut_power(runner); /* after a kill, its kernel could still deliver the winner */
     net_heal_all();
     world_run_for(60000);
     expect_text(retained(HUB, "t"), "loser");
