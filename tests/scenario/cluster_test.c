@@ -272,6 +272,8 @@ paused_leader_catches_up(void **state)
     sim_resume(s, 2);
     sim_run(s, 10000);
     oracle_level(s);
+    /* In this simulator, a peer's dial wakes the broker for a moment, so it has stalled twice. */
+    sim_run(s, STALL_CALM_MS);
     assert_int_equal(sim_coordinator(s, 0), 2);
     assert_int_equal(sim_coordinator(s, 1), 2);
     assert_int_equal(sim_coordinator(s, 2), 2);

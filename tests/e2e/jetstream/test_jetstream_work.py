@@ -208,7 +208,7 @@ def test_the_records_of_former_brokers_go_and_their_results_stay(cluster):
         (job,) = take(broker, limit=9)
         assert job["body"] == body
         done(broker, job)
-        wait_for(lambda: count_records() == 4, what="the definition, the delay, one snapshot and one delta")
+        wait_for(lambda: count_records() == 5, what="the creation, the definition, the delay, a snapshot and a delta")
 
 
 def test_a_group_outlasts_its_bucket(cluster):

@@ -30,6 +30,8 @@ CLEAR = (
     "messages that are to be published later could not be read from the disk: ...",
     "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks", "MQTT clients are disconnected: after",
     "the records could not be compared with the linked brokers",
+    "stopping with ... that no other member has confirmed", "... changes the key_hash of all messages",
+    "the member ... is cut off from this broker",
     "store: ... has become read-only", "store: ... was removed or replaced",
     "store: another program is writing", "store: ...-wal holds", "member ... refused",
     "an operator has removed this broker", "... was forgotten as a former address", "the data folder is named",

@@ -49,6 +49,14 @@ RENAME_HINT = "a parameter is unknown, repeated or wrongly encoded, so nothing w
 OF_PARAMETERS = [
     Correction(
         "0.5.0",
+        "the error message lists the new form of readiness",
+        "GET /readyz",
+        r"body\.detail",
+        "write for=publishes, or leave it out",
+        "write for=publishes or for=jobs, or leave it out",
+    ),
+    Correction(
+        "0.5.0",
         "the error message lists a rename's new parameter",
         "POST /renames",
         r"body\.detail",
