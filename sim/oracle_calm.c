@@ -352,7 +352,7 @@ static const uint32_t idle_frames[FRAME_KIND_END] = {
     [FRAME_SUMS]    = 4, /* what is left of earlier comparisons, */
     [FRAME_RECORDS] = 4, /* ... and their answers */
     [FRAME_RETIRED] = 2, /* and one each way for each stream that retires */
-    [FRAME_HEALTH]  = 2, /* each side says once that its stalls have ended */
+    [FRAME_HEALTH]  = 4, /* each side says once that its stalls have ended, and its lag */
 };
 
 /* What is damaged is asked of others, again and again. */

@@ -560,6 +560,7 @@ wire_get_health(struct wire_in *in, struct frame *f)
     f->health.sync_ms        = (uint32_t)get(in, 4);
     f->health.is_slow        = get_bool(in);
     f->health.keeps_stalling = get_bool(in);
+    f->health.lags           = get_bool(in);
 }
 
 void

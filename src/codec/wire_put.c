@@ -272,6 +272,7 @@ wire_put_health(struct wire_out *o, const struct frame *f)
     put(o, f->health.sync_ms, 4);
     put(o, f->health.is_slow, 1);
     put(o, f->health.keeps_stalling, 1);
+    put(o, f->health.lags, 1);
 }
 
 void

@@ -339,6 +339,7 @@ random_frame(enum frame_kind kind)
         f.health.sync_ms        = (uint32_t)number(UINT32_MAX);
         f.health.is_slow        = number(1);
         f.health.keeps_stalling = number(1);
+        f.health.lags           = number(1);
         break;
     case FRAME_CLOCKS:
         f.clocks = (struct frame_clocks){{(int64_t)number(INT64_MAX)}, number(STAMP_MAX)};

@@ -75,7 +75,7 @@ static const char *const golden[FRAME_KIND_END] = {
         "0000002aee5b7e941a047f0000010bb80620010db80000000000000000000000010bb9010000000672203120"
         "3220",
     [FRAME_CLOCKS] = "00000015dc41c2ce1b0000018bcfe56800000000000000002a",
-    [FRAME_HEALTH] = "0000000b31332f571d000005dc0100",
+    [FRAME_HEALTH] = "0000000c503b28631d000005dc010001",
     [FRAME_AGES] =
         "0000002f80a468ee1c020000000000000005012ae807000000018bcfe5680000000000000000060907640100"
         "00000000000000",
@@ -124,7 +124,7 @@ sample_peers(struct frame *f)
         f->clocks = (struct frame_clocks){{1700000000000}, 42};
         break;
     case FRAME_HEALTH:
-        f->health = (struct frame_health){1500, true, false};
+        f->health = (struct frame_health){1500, true, false, true};
         break;
     case FRAME_AGES: {
         static const struct anchor at[] = {{{5, 1}, 42, {1700000000000}, 1000, false},

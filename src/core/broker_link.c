@@ -298,6 +298,10 @@ on_members(struct broker *b, uint32_t i, const struct frame *f)
 static void
 on_heads(struct broker *b, uint32_t i, const struct frame *f)
 {
+    struct link *l = &b->link[i];
+    if (l->busy_since.ms != 0 && mono_since(b->now, l->busy_since) > b->lag.heads_late_ms)
+        b->lag.heads_late_ms = mono_since(b->now, l->busy_since);
+    l->busy_since = (struct mono){0};
     gossip_on_heads(&b->gossip, &b->journal, i, &f->heads, b->now);
     cluster_election(b, i, f);
 }
@@ -509,6 +513,8 @@ link_bytes(struct broker *b, uint32_t i, enum frame_kind kind, struct mark first
 {
     CHECK(i < LINKS_MAX);
     note_heard(b, &b->link[i]);
+    if (kind == FRAME_PUSH && b->link[i].busy_since.ms == 0)
+        b->link[i].busy_since = b->now;
     if (b->link[i].state == LINK_UP)
         gossip_on_bytes(&b->gossip, &b->journal, i, kind, first, b->now);
 }

@@ -136,6 +136,17 @@ broker_standby(const struct broker *b, struct mono now)
 
 /* ---- health ---- */
 
+/* A peer may only seem behind because its HEADS come late, so its own word counts, too. */
+static uint32_t
+find_lagging_peers(const struct broker *b)
+{
+    uint32_t found = b->lag.behind;
+    for (const struct link *l = b->link; l < b->link + b->link_end; l++)
+        if (l->state == LINK_UP && l->capabilities & CAN_0_6_0 && !l->their_health.lags)
+            found &= ~(1u << l->member);
+    return found;
+}
+
 /* Two brokers that are behind each other both stay able, because neither would do better.  So do
  * brokers that lack the same messages: the sender's uplink is then the bottleneck, and the
  * cluster's work should not move behind it. */
@@ -149,7 +160,7 @@ add_facts_of_peers(const struct broker *b, struct mono now, struct health_facts 
     f->has_member_in_doubt = (roster_members(&b->roster) & ~(1u << ROSTER_SELF) & ~known) != 0;
     f->has_able_peer       = able != 0;
     f->is_behind_able_peer =
-        (able & b->lag.ahead & ~b->lag.behind) != 0 && (able & b->lag.alike) == 0;
+        (able & b->lag.ahead & ~find_lagging_peers(b)) != 0 && (able & b->lag.alike) == 0;
     for (const struct link *l = b->link; l < b->link + b->link_end; l++) {
         if (l->state != LINK_UP || !(able >> l->member & 1) || l->their_health.keeps_stalling)
             continue;
@@ -196,12 +207,13 @@ send_health(struct broker *b)
 {
     const struct frame f = {.kind   = FRAME_HEALTH,
                             .health = {b->sync_ms, b->illness == ILLNESS_SLOW,
-                                       stall_is_chronic(&b->roster.stall, b->now)}};
+                                       stall_is_chronic(&b->roster.stall, b->now),
+                                       lag_is_noticeable(&b->lag)}};
     for (uint32_t i = 0; i < b->link_end; i++) {
         struct frame_health *told = &b->link[i].our_health;
         if (b->link[i].state != LINK_UP || !(b->link[i].capabilities & CAN_0_6_0) ||
             (told->sync_ms == f.health.sync_ms && told->is_slow == f.health.is_slow &&
-             told->keeps_stalling == f.health.keeps_stalling))
+             told->keeps_stalling == f.health.keeps_stalling && told->lags == f.health.lags))
             continue;
         *told = f.health;
         out_send(&b->out, i, &f);

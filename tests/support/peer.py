@@ -375,7 +375,7 @@ KINDS = {
     28: ("AGES", [("ages", List(Varint(), 512, [
         ("stream", STREAM), ("seq", Varint(1)), ("stamp", Varint(0, STAMP_MAX)), ("age", Varint(0, (1 << 52) - 1)),
         ("is_bound", BOOL), ("wall", WALL)]))]),
-    29: ("HEALTH", [("sync_ms", Uint(4)), ("is_slow", BOOL), ("keeps_stalling", BOOL)]),
+    29: ("HEALTH", [("sync_ms", Uint(4)), ("is_slow", BOOL), ("keeps_stalling", BOOL), ("lags", BOOL)]),
     24: ("PLACE", [("origin", Text(1)), ("stamp", STAMP), ("seen", MARKS)]),
     25: ("SPARE", [("flags", Uint(1, 0, 3)), ("key", u64), ("serial", u64), ("bytes", u64)] + HANDOVER),
     17: ("PART", [("flags", Uint(1, 0, 1)), ("kind", u8), ("total", Varint(1)), ("at", Varint()),

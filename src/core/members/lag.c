@@ -56,11 +56,16 @@ check_round(struct lag *lag, const struct lag_round *round, const struct journal
 static void
 begin_round(const struct lag *lag, struct lag_round *round, const struct journal *j, uint32_t slot)
 {
+    /* A cut also delays HEADS, and what it has held up gets the usual time to arrive. */
+    const uint64_t late_ms_max = LAG_BEHIND_MS - LAG_LEVEL_MS;
+    const uint64_t late_ms = lag->heads_late_ms < late_ms_max ? lag->heads_late_ms : late_ms_max;
     const struct stream *s;
     round->age_ms = 0;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
         if (head_at(s, slot) < find_due_head(lag, s, slot))
             (void)!vector_raise(&round->wanted, (struct mark){s->id, find_due_head(lag, s, slot)});
+    if (slot == ROSTER_SELF && round->wanted.count > 0)
+        round->age_ms = late_ms;
 }
 
 static void
@@ -101,6 +106,17 @@ lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono
     }
     if (!(lag->behind >> ROSTER_SELF & 1))
         lag->ahead = lag->alike = 0;
+    lag->heads_late_ms = 0;
+}
+
+bool
+lag_is_noticeable(const struct lag *lag)
+{
+    const struct lag_round *own = lag->round[ROSTER_SELF];
+    for (const struct lag_round *r = own; r < own + LAG_ROUNDS; r++)
+        if (r->wanted.count > 0 && r->age_ms > LAG_LEVEL_MS)
+            return true;
+    return lag->behind >> ROSTER_SELF & 1;
 }
 
 void

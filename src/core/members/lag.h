@@ -9,6 +9,10 @@
  * Each broker judges itself and its linked peers, from their HEADS.  It therefore also notices a
  * peer that does not know of its own lack, for example because that peer refuses a stream.
  *
+ * On a line that has suddenly become narrow, HEADS wait behind the bytes that are under way.  The
+ * receiver then learns late of its own lack, so it counts that delay as part of its round.  It also
+ * learns late what the sender has, so it gives way unless the sender itself says that it lags.
+ *
  * A broker does not count the messages that only wait for its own disk.  A checkpoint holds them up
  * for several syncs, and only the time of each sync tells a slow disk from a hanging one
  * (server/embedded/disk_watch.h). */
@@ -37,10 +41,14 @@ struct lag {
     /* The highest stamp among the streams that peers with a shorter quiet time have retired.  The
      * journal ignores those retirements.  The owner raises this stamp. */
     uint64_t retired_stamp;
+    /* For how long batches have held up the newest HEADS.  The owner raises this, too. */
+    uint64_t heads_late_ms;
 };
 
 /* Call this about once a second.  `peers` are the linked members that have told their heads. */
 void lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono now);
+/* Returns true if this broker is behind, or has lacked a message for longer than LAG_LEVEL_MS. */
+bool lag_is_noticeable(const struct lag *lag);
 void lag_fini(struct lag *lag);
 
 #endif

@@ -202,6 +202,7 @@ struct frame_health {
     uint32_t sync_ms;        /* how long its syncs have taken lately; 0: not long */
     bool     is_slow;        /* it has ILLNESS_SLOW */
     bool     keeps_stalling; /* whether or not it has given way for that */
+    bool     lags;           /* lag_is_noticeable() */
 };
 struct frame_ping {
     uint64_t     id;

@@ -272,6 +272,26 @@ SCENARIO(a_broker_behind_an_able_one_is_not_ready_but_serves_its_clients)
     expect_http(200, A, "GET /readyz", "");
 }
 
+/* The bytes that are under way hold up the HEADS in which B says that it has more messages, and
+ * that it has those of A. */
+SCENARIO(a_broker_whose_news_comes_late_gives_way_in_time_and_for_good)
+{
+    const char *body = text_of("%*s", 200000, "");
+    start_with_duties(2);
+    for (uint32_t i = 0; i < 16; i++) {
+        if (i == 8) /* the link's buffer has grown by now */
+            net_narrow(B, A, NARROW_BYTES_PER_S / 4);
+        hang_up(expect_http(201, B, "POST /topics/bulk", body));
+    }
+    for (uint32_t second = 1; second < 90; second++) {
+        hang_up(expect_http(201, A, "POST /topics/t", "1"));
+        world_run_for(1000);
+        hang_up(expect_http(200, B, "GET /readyz", ""));
+        if (second >= 25)
+            hang_up(expect_http(503, A, "GET /readyz", ""));
+    }
+}
+
 /* ---- brokers that keep crashing or stalling ---- */
 
 /* The device loses its connection in the first round, and its will is due at the healthy broker. */
