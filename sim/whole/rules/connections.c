@@ -74,8 +74,16 @@ has_older_rival(const struct judge *j, const struct connection *c)
                              1u << old->client->site, old->ended_at, old->ended_at + LATENCY_MS);
         if (old->broker == c->broker || closed_at(j, old) < c->ended_at - LATENCY_MS)
             continue;
-        if (was_told ? is_stranger_to(j, old, c)
-                     : timeline_were_apart(j->timeline, old->opened_at, c->accepted_at))
+        /* A client may close its side behind the CONNECT, so a broker that is held up still takes
+         * that CONNECT for new when it gets to it. */
+        bool was_held_up =
+            old->accepted_at == NEVER &&
+            timeline_lasted(j->timeline, STALLS, 1u << old->broker, old->opened_at,
+                            old->opened_at) &&
+            timeline_lasted(j->timeline, STALLS, 1u << old->broker, c->opened_at, c->ended_at);
+        if (was_held_up ||
+            (was_told ? is_stranger_to(j, old, c)
+                      : timeline_were_apart(j->timeline, old->opened_at, c->accepted_at)))
             return true;
     }
     return false;

@@ -109,7 +109,14 @@ check_comeback(struct judge *j, const struct lease *done, uint32_t broker, int64
                       (spread == SPREAD_UNDER_WAY && released_at(done) > held_until(j, done)) ||
                       (done->delivery && timeline_began(t, CRASHES, 1u << done->broker, since,
                                                         since + BOUND_done_not_replicated));
-    if (!judge_excuses(j, EXCEPTION_done_not_replicated, is_held_up))
+    /* A broker that has lost the group with its disk takes the workers for a plain share, until a
+     * peer with the group returns. */
+    uint32_t here = 1u << done->broker;
+    bool     lacked_group =
+        done->delivery && timeline_began(t, NEW_DISKS, here, 0, done->taken_at) &&
+        timeline_lasted(t, CRASHES | STOPS, ~here, done->taken_at - PROMPT_MS, done->taken_at);
+    if (!judge_excuses(j, EXCEPTION_done_not_replicated, is_held_up) &&
+        !judge_excuses(j, EXCEPTION_lost_with_disk, lacked_group))
         judge_violate(j, RULE_done_job_stays_done,
                       "%s was done at %c at %.3f, and was %s by %c at %.3f", done->message->text,
                       LETTER(done->confirmed_by), SECONDS(since), how, LETTER(broker), SECONDS(at));
