@@ -296,7 +296,8 @@ subscribe_to_grant(struct server *s, struct reader *r)
 
 /* A session passes over some messages without a gap, and the group would wait for them without end.
  * A hook's group may have got another filter.  And a cursor that begins before the first message
- * of a stream lacks that stream, so it counts as read up to its retired head. */
+ * of a stream lacks that stream, so it counts as read up to its retired head.  The rest of a stream
+ * that a peer has retired never arrives. */
 static void
 drop_passed_messages(struct server *s, struct reader *r)
 {
@@ -305,10 +306,12 @@ drop_passed_messages(struct server *s, struct reader *r)
     uint64_t              stamp;
     vector_init(&passed);
     if (server_services(s)->cursor(s, r->session, &passed, &stamp))
-        for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++)
-            if (!w->is_found && (vector_has(&passed, w->mark) ||
-                                 (journal_retired(j, w->mark.stream) && journal_has(j, w->mark))))
+        for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++) {
+            bool is_retired = journal_has(j, w->mark) && (journal_retired(j, w->mark.stream) ||
+                                                          !vector_has(&j->visible, w->mark));
+            if (!w->is_found && (is_retired || vector_has(&passed, w->mark)))
                 deliver_message(s, r, w, &(struct entry){.mark = w->mark, .gap_to = w->mark.seq});
+        }
     vector_fini(&passed);
 }
 

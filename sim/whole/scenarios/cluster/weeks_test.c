@@ -61,6 +61,33 @@ SCENARIO(groups_work_with_a_peer_that_still_has_a_retired_stream)
     expect_http(200, A, "POST /groups/g/take?wait=25", "");
 }
 
+/* B would wait a minute for each job that the coordinator C grants, and that its log no longer
+ * accepts. */
+SCENARIO(a_worker_does_not_wait_for_a_job_of_a_retired_stream)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(3);
+    expect_http(200, A, "POST /groups/g?topic=job/%23&ordered_by=2", "");
+    expect_http(201, C, "POST /topics/t?acks=3", "1");
+    stop_broker(B);
+    expect_http(201, C, "POST /topics/job/1?acks=2", "old");
+    stop_broker(C);
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+
+    start_broker(B);
+    world_run_for(10000);
+    stop_broker(A);
+    machine_step_clock(C, -9 * (int64_t)DAY_MS);
+    start_broker(C);
+    await_cluster();
+    expect_http(201, B, "POST /topics/job/1", "new");
+    expect_text(
+        member_of(expect_http(200, B, "POST /groups/g/take?wait=25", ""), "messages.0.body"),
+        "new");
+}
+
 /* The coordinator B would give up on one stream after the other, and take 12 s for each. */
 SCENARIO(records_of_several_retired_streams_are_awaited_together)
 {
