@@ -40,6 +40,7 @@ group_on_read_to_end(struct group *g)
         t->removed += (uint64_t)g->unread_backlog;
         /* Without a snapshot, the next dispatcher would count the expired jobs again. */
         g->changes += !group_is_of_hook(g);
+        g->has_losses = true;
     }
     t->missing        = 0;
     t->passed         = -1;

@@ -244,6 +244,7 @@ struct group {
     bool     is_snapshot;       /* the record being written is a snapshot */
     bool     has_runs;          /* a delta since the last snapshot contained a run */
     bool     snapshot_has_runs; /* a delta before the last snapshot contained a run */
+    bool     has_losses;        /* jobs were counted as removed since the last snapshot */
     bool     is_doubted; /* the dispatcher granted a message that is done: write a snapshot */
 
     /* The workers of this broker. */

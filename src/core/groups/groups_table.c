@@ -722,9 +722,11 @@ may_write_snapshot(const struct group *g, struct mono now)
 static bool
 wants_snapshot(const struct group *g, struct mono now)
 {
-    bool has_many_changes = group_is_dispatched_here(g) && g->changes > 0 &&
+    /* The count of losses is stored within a second, and the snapshot has to keep up with it. */
+    uint64_t pause_ms         = g->has_losses ? GROUP_REPORT_MS : GROUP_SNAPSHOT_MS;
+    bool     has_many_changes = group_is_dispatched_here(g) && g->changes > 0 &&
                             (g->changes >= GROUP_SNAPSHOT_ITEMS + g->open ||
-                             mono_since(now, g->changed_at) >= GROUP_SNAPSHOT_MS);
+                             mono_since(now, g->changed_at) >= pause_ms);
     /* The dispatcher also replaces runs with a snapshot soon after a busy time, because the broker
      * may next be started with an older release, which cannot read runs. */
     bool is_calm = group_is_dispatched_here(g) && mono_since(now, g->written_at) >= GROUP_REPORT_MS;
@@ -882,6 +884,7 @@ group_on_written(struct group *g, struct mono now)
         g->snapshot_bytes    = g->writing_bytes;
         g->changed_at        = now;
         g->is_doubted        = false;
+        g->has_losses        = false;
         g->snapshot_has_runs = g->has_runs;
         g->has_runs          = false;
         return;

@@ -226,6 +226,24 @@ SCENARIO(a_new_coordinator_counts_no_finished_job_that_has_expired)
     expect_text(text_of("%s%s", shown(A, "removed"), shown(A, "warnings")), "0");
 }
 
+/* By the other brokers' clocks, the second job has expired before it arrives. */
+SCENARIO(a_new_coordinator_does_not_count_a_lost_job_again)
+{
+    start_cluster(3);
+    call(A, "?topic=job", "new");
+    world_run_for(MERGE_MS);
+    post(A, "job", "1");
+    expect_text(work(B, 1), "1");
+    http_begin(B, "POST /groups/g/take?wait=30", "");
+    machine_step_clock(A, -3600000);
+    hang_up(expect_http(201, A, "POST /topics/job\nHearsay-Expire: 8s", "2"));
+    world_run_for(2000);
+    expect_text(shown(B, "removed"), "1");
+    machine_cut_power(C);
+    world_run_for(MERGE_MS);
+    expect_text(shown(B, "removed"), "1");
+}
+
 SCENARIO(a_late_done_counts_at_any_broker_unless_another_worker_has_the_job)
 {
     start_cluster(2);
