@@ -336,10 +336,8 @@ random_frame(enum frame_kind kind)
         f.group = (struct frame_group){random_route(), words(TEXT_BYTES)};
         break;
     case FRAME_HEALTH:
-        f.health.sync_ms        = (uint32_t)number(UINT32_MAX);
-        f.health.is_slow        = number(1);
-        f.health.keeps_stalling = number(1);
-        f.health.lags           = number(1);
+        f.health =
+            (struct frame_health){(uint32_t)number(UINT32_MAX), number(1), number(1), number(1)};
         break;
     case FRAME_CLOCKS:
         f.clocks = (struct frame_clocks){{(int64_t)number(INT64_MAX)}, number(STAMP_MAX)};

@@ -133,8 +133,8 @@ judge_was_left_with_peers(const struct judge *j, const struct attempt *first,
     const struct timeline *t      = j->timeline;
     uint32_t               broker = 1u << first->broker;
     int64_t                to     = again->sent_at + LATENCY_MS;
-    int64_t                broken = may_have_failed(j, first) ? first->sent_at
-                                                              : timeline_next(t, CRASHES, broker, first->sent_at);
+    int64_t                crash  = timeline_next(t, CRASHES, broker, first->sent_at);
+    int64_t                broken = may_have_failed(j, first) ? first->sent_at : crash;
     if (broken > to ||
         !(timeline_were_apart(t, broken, to) || timeline_were_two_down(t, broken, to)))
         return false;
