@@ -336,6 +336,7 @@ look_for_lost(struct broker *b)
     b->journal.is_whole = mono_since(b->now, b->whole) >= WHOLE_MS;
     if (b->journal.is_whole) {
         const struct intake in = broker_intake(b);
+        gossip_revive_unretired(&in, roster_members(&b->roster) & ~(1u << ROSTER_SELF));
         gossip_declare_waived_lost(&in);
     }
 }

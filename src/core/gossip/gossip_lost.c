@@ -68,3 +68,19 @@ gossip_declare_waived_lost(const struct intake *in)
     in->j->is_waived = is_left;
     release(in);
 }
+
+void
+gossip_revive_unretired(const struct intake *in, uint32_t peers)
+{
+    struct stream *s;
+    for (uint32_t at = 0; peers != 0 && (s = pool_next(&in->j->streams, &at));) {
+        bool is_in_all_logs = s->over_at > s->held;
+        for (uint32_t rest = peers; is_in_all_logs && rest != 0; rest &= rest - 1)
+            is_in_all_logs = s->known[__builtin_ctz(rest)] >= s->over_at &&
+                             s->known_floor[__builtin_ctz(rest)] < s->over_at;
+        if (!is_in_all_logs)
+            continue;
+        journal_revive(in->j, (struct mark){s->id, s->over_at + 1});
+        gossip_judge_lack(in->g, s, in->now);
+    }
+}

@@ -40,4 +40,9 @@ bool gossip_declare_lost(const struct intake *in, struct stream *s, uint64_t seq
  * The broker calls this function once a second while journal.is_whole is true. */
 void gossip_declare_waived_lost(const struct intake *in);
 
+/* Revives each stream that a peer has retired, if all of `peers` have its end in their logs now.
+ * That peer has then returned with an older disk, and nobody would send the newest messages of the
+ * stream's topics.  Call this like the function above, with the slots of all other members. */
+void gossip_revive_unretired(const struct intake *in, uint32_t peers);
+
 #endif

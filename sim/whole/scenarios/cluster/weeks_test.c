@@ -1,6 +1,8 @@
 /* Brokers that were down or apart for longer than a stream takes to retire. */
 #include "sim/whole/scenarios/kit.h"
 
+#include <string.h>
+
 #define DAY_MS UINT64_C(86400000)
 
 /* The topic "u", its field "x", and a step of 2025-12-31 with one reading of 5. */
@@ -86,6 +88,30 @@ SCENARIO(a_worker_does_not_wait_for_a_job_of_a_retired_stream)
     expect_text(
         member_of(expect_http(200, B, "POST /groups/g/take?wait=25", ""), "messages.0.body"),
         "new");
+}
+
+/* B hears of the retirement just before A returns with a backup that has the stream again. */
+SCENARIO(a_stream_is_fetched_after_all_if_no_member_has_retired_it_any_more)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(2);
+    expect_http(201, A, "POST /topics/t?acks=2", "1");
+    stop_broker(B);
+    expect_http(201, A, "POST /topics/u", "missed");
+    disk_back_up(A);
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+    start_broker(B);
+    world_run_for(10000);
+
+    stop_broker(A);
+    disk_restore(A, A);
+    machine_step_clock(A, -8 * (int64_t)DAY_MS);
+    start_broker(A);
+    world_run_for(40000);
+    expect_that(
+        strstr(body_of(expect_http(200, B, "GET /topics/u?from=earliest&wait=0", "")), "missed"));
 }
 
 /* The coordinator B would give up on one stream after the other, and take 12 s for each. */
