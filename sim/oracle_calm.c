@@ -417,9 +417,22 @@ count_pulled_links(const struct sim *s)
     return count;
 }
 
+/* A broker that has kept stalling takes the office back only after a calm (base/stall.h). */
+static void
+await_end_of_stalls(struct sim *s)
+{
+    bool has_stalled = false;
+    for (uint32_t i = 0; i < s->config.brokers; i++)
+        has_stalled |= s->node[i].broker &&
+                       broker_roster(s->node[i].broker)->stall.repeated_ms >= STALL_CHRONIC_MS;
+    if (has_stalled)
+        sim_run(s, STALL_CALM_MS + STALL_RECOVERY_MS);
+}
+
 void
 oracle_quiet(struct sim *s)
 {
+    await_end_of_stalls(s);
     uint64_t before[FRAME_KIND_END], links = 0, moved = moves(s), retired = retirements(s);
     uint64_t repaired = s->repairs;
     uint32_t pulled   = count_pulled_links(s);
