@@ -197,6 +197,7 @@ def test_who_leaves_has_failed_at_nothing_that_it_never_saw(broker):
     with Worker(broker) as w:
         w.ask("group", topic="t/#", attempts=1000, retry="0s", start="earliest")
         harness.wait_for(lambda: w.ask("group").get("backlog") == 250, what="the whole group")
+    harness.pause(3)  # The test needs jobs that are slow to read, and those of the last seconds are not.
     answered = 0
     for i in range(60):
         w = Worker(broker)
