@@ -18,8 +18,8 @@ find_shared_seq(const struct stream *stream)
     return seq;
 }
 
-/* A broker does not store what its peers have.  So it cannot judge the streams from before its
- * start until a peer has announced them. */
+/* The heads of peers are not saved on disk.  After a start, the broker therefore knows which
+ * messages of an older stream a peer holds only when that peer has announced the stream. */
 void
 sole_copies_log(const struct server *s)
 {

@@ -101,7 +101,7 @@ compare_creations(const struct creation_facts *a, const struct creation_facts *b
                                     : compare_numbers(a->id, b->id);
 }
 
-/* What the records of a group say together. */
+/* A summary of all creation records of one group. */
 struct survey {
     const struct creation *first; /* NULL: there is no record */
     uint64_t               last_generation;

@@ -16,7 +16,7 @@
  * In all five cases, /readyz?for=jobs answers 503, so that workers move.  A slow broker stays ready
  * because it loses nothing, and each move of a shared address costs all devices a reconnect.
  *
- * Who holds the office is no fact here, so an election never changes an answer.  A broker that
+ * The facts do not name the coordinator, so an election never changes an answer.  A broker that
  * keeps crashing needs no rule, because it is not able in the first seconds of each process;
  * front/mqtt/wills/wills.h says what becomes of its wills. */
 #ifndef CORE_MEMBERS_HEALTH_H

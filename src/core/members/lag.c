@@ -56,7 +56,7 @@ check_round(struct lag *lag, const struct lag_round *round, const struct journal
 static void
 begin_round(const struct lag *lag, struct lag_round *round, const struct journal *j, uint32_t slot)
 {
-    /* A cut also delays HEADS, and what it has held up gets the usual time to arrive. */
+    /* A partition also delays HEADS, so the missing messages always get LAG_LEVEL_MS to arrive. */
     const uint64_t late_ms_max = LAG_BEHIND_MS - LAG_LEVEL_MS;
     const uint64_t late_ms = lag->heads_late_ms < late_ms_max ? lag->heads_late_ms : late_ms_max;
     const struct stream *s;

@@ -3,8 +3,8 @@
  * No message in the log tells of an expiry, and the store may erase the value at once.  So a watch
  * has to remember the topic, in order to clear it at the client.
  *
- * All watches share one budget for these notes.  A watch that exceeds its share forgets the half of
- * its values that expire last, and from then on notes only those that expire before them.  When the
+ * All watches share one budget for these notes.  A watch that exceeds its share drops the half of
+ * its notes with the latest expiry times, and takes no new note that expires after those.  When the
  * first forgotten value is due, the watch has to end, so that its client gets all values anew. */
 #ifndef FRONT_HTTP_WATCH_EXPIRIES_H
 #define FRONT_HTTP_WATCH_EXPIRIES_H

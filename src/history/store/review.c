@@ -111,7 +111,7 @@ review_kept(struct statistics *st, const struct entry *e)
 }
 
 /* A stream may have lost all its writes without a trace, so the peers are asked for all unreviewed
- * ids.  Unless those are exact, they are the whole history, and it takes a sign of loss. */
+ * ids.  Inexact ids cover the whole history, so the broker then asks only after a sign of loss. */
 static bool
 must_ask_peers(const struct statistics *st, const struct ids *lost)
 {

@@ -1,6 +1,6 @@
 /* cut_off.h - finds out which members a reload has cut off by removing a cluster key.
  *
- * A link keeps the key of its handshake, so it shows nothing about the other keys of its member.
+ * A link proves only that the member has the one key which the handshake of that link has used.
  * The reload therefore closes every link that rests on a removed key.  A member that has a
  * remaining key links again within milliseconds, long before it would count as unreachable.  The
  * members that stay away for ROSTER_HEARD_MS are those that the operator has to hear of. */
