@@ -24,12 +24,8 @@ enum {
     WAIT_S_MAX   = 60,
     AT_ONCE_MS   = 200, /* for wait=0: asking the coordinator still takes time */
     LIMIT_MAX    = 1000,
-    LEASE_MS     = 30000,
     LEASE_MS_MIN = 100,
-    RETRY_MS     = 1000,
-    ATTEMPTS     = 10,
     ATTEMPTS_MAX = 1000000,
-    IN_FLIGHT    = 1000,
     DAY_MS       = 86400000,
     ID_BYTES_MIN = DIGITS_HEX64 + 2,
 };
@@ -442,7 +438,7 @@ group_request_accepts(const struct server *s, struct str name, enum group_parame
 {
     const struct group     *g     = groups_find(server_groups(s), name);
     struct group_request    alone = {0};
-    struct group_definition made  = {.options = {.lease_ms = LEASE_MS}};
+    struct group_definition made  = {.options = GROUP_DEFAULT_OPTIONS};
     struct group_refusal    w;
     if (p == GROUP_TOPIC)
         return g ? str_eq(value, group_filter(g)) : !client_filter_problem(value);
@@ -458,11 +454,7 @@ define_group(struct conn *c, const struct group_request *request, struct buf *ou
              struct group_refusal *refusal, uint64_t ref)
 {
     const struct group     *g       = groups_find(server_groups(conn_server(c)), request->name);
-    struct group_definition made    = {.name    = request->name,
-                                       .options = {.lease_ms  = LEASE_MS,
-                                                   .retry_ms  = RETRY_MS,
-                                                   .attempts  = ATTEMPTS,
-                                                   .in_flight = IN_FLIGHT}};
+    struct group_definition made    = {.name = request->name, .options = GROUP_DEFAULT_OPTIONS};
     struct buf              filters = {0};
     enum err                e;
     render(out, g ? STR(",\"new\":false") : STR(",\"new\":true"));

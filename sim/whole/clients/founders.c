@@ -176,17 +176,12 @@ is_first_certain(const struct founded *g)
            !plan_has(cast.plan, FAULT_clock) && !has_lost_disk(first->caller.broker);
 }
 
-/* At a broker that is behind, "latest" lies where it catches up with the other brokers
- * (server/sections/start.h), unless they have created the group, too. */
 static bool
 is_owed(const struct founded *g, const struct task *t)
 {
-    bool is_alone = g->founder_count == 1 || g->founders[0].answered_at == NEVER ||
-                    g->founders[1].answered_at == NEVER;
     for (uint32_t i = 0; i < (is_first_certain(g) ? 1 : g->founder_count); i++) {
         const struct founder *f = &g->founders[i];
-        if (!f->is_earliest && (t->sent_at <= f->answered_at ||
-                                (is_alone && f->has_restarted && t->broker != f->caller.broker)))
+        if (!f->is_earliest && t->sent_at <= f->answered_at)
             return false;
     }
     return t->acknowledged_at != NEVER && !t->is_gone;

@@ -75,6 +75,8 @@ struct group_options {
     /* These ask for the warnings of groups_figures.h; 0: no warning. */
     uint64_t alarm_dead, alarm_after_ms;
 };
+#define GROUP_DEFAULT_OPTIONS                                                                      \
+    ((struct group_options){.lease_ms = 30000, .retry_ms = 1000, .attempts = 10, .in_flight = 1000})
 
 /* ---- the groups of a broker ---- */
 

@@ -162,7 +162,7 @@ write_change(int i, struct group_options options, struct paper *papers)
     const struct group_definition d = {.name = STR("g"), .filter = STR("t/#"), .options = options};
     struct paper                 *p = papers;
     for (uint32_t index = 0; group(i) && index < GROUP_SETTINGS; index++)
-        if (group_write_setting(group(i), &d, index, &p->headers, &p->body))
+        if (groups_write_setting(group(i)->all, &d, index, &p->headers, &p->body))
             finish_paper(p++);
     groups_define(at[i], &d, &p->headers, &p->body);
     finish_paper(p);

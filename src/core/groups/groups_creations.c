@@ -125,7 +125,7 @@ survey_creations(const struct group *g)
     CREATIONS_EACH(c, g)
     {
         bool is_first = compare_creations(&c->facts, &s.first->facts) == 0;
-        s.has_rival |= !is_first;
+        s.has_rival |= !is_first || (c->is_view && c->facts.is_behind && !s.has_outcome);
         s.has_first_view |= is_first && c->is_view;
     }
     return s;
@@ -382,6 +382,14 @@ is_unmerged(const struct group *g, const struct survey *s)
 {
     return g->exists && !group_is_of_hook(g) && !s->has_rival &&
            (!s->first || s->last_generation == g->generation);
+}
+
+void
+group_note_moved_start(struct group *g)
+{
+    const struct survey s = survey_creations(g);
+    if (is_unmerged(g, &s) && s.first && s.first->facts.is_behind)
+        take_view(g, &s);
 }
 
 void

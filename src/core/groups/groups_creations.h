@@ -13,6 +13,10 @@
  *      other jobs look finished, the group begins a new generation, whose first snapshot lists the
  *      finished ones.  The broker replaces all these records with one, the *outcome*.
  *
+ * A broker that was behind moves its start when it has caught up (server/sections/start.h), and so
+ * skips the jobs that others have accepted since the creation.  The moved start counts as a second
+ * creation, of which the broker's view is the only record.
+ *
  * A snapshot lists at most GROUP_OPEN_MAX jobs.  If more would be needed, the skipped jobs count as
  * removed instead.  Releases up to 0.5.0 ignore the records, and follow the new generation as they
  * follow a rewind.  If they have created a group, its definition stands in for the record.
@@ -37,6 +41,8 @@ struct group_publisher {
 bool groups_publish_creation(struct groups *gs, const struct group_definition *made, bool is_behind,
                              const struct group_publisher *to);
 
+/* Call this when the creator has published a moved start, before that definition is applied. */
+void group_note_moved_start(struct group *g);
 /* Call this about once a second.  It publishes this broker's view, and restores the first filters.
  * Returns true if this broker should now merge the creations. */
 bool group_review_creations(struct group *g, struct mono now, const struct group_publisher *to);

@@ -1,5 +1,6 @@
 #include "core/groups/groups_settings.h"
 
+#include "base/hash.h"
 #include "core/groups/groups_part.h"
 
 static const struct {
@@ -30,16 +31,17 @@ has_record(const struct group *g, const struct group_setting *s)
 
 /* A record that a later definition has replaced would count again, so it is brought up to date. */
 bool
-group_write_setting(const struct group *g, const struct group_definition *definition,
-                    uint32_t index, struct buf *headers, struct buf *body)
+groups_write_setting(struct groups *gs, const struct group_definition *definition, uint32_t index,
+                     struct buf *headers, struct buf *body)
 {
-    const struct group_setting *s         = &g->settings.at[index];
-    uint64_t                    value     = 0;
-    bool                        is_needed = definition->is_restated || definition->begins_anew;
+    const struct group         *g      = groups_by_id(gs, hash64(definition->name));
+    const struct group_options  before = g->exists ? g->options : GROUP_DEFAULT_OPTIONS;
+    const struct group_setting *s      = &g->settings.at[index];
+    uint64_t                    value  = 0;
+    bool is_needed = !g->exists || definition->is_restated || definition->begins_anew;
     if (index != GROUP_RESTATED) {
-        value = value_of(&definition->options, index);
-        is_needed =
-            value != value_of(&g->options, index) || (has_record(g, s) && value != s->value);
+        value     = value_of(&definition->options, index);
+        is_needed = value != value_of(&before, index) || (has_record(g, s) && value != s->value);
     }
     if (definition->ends ? s->mark.stream == 0 : !is_needed)
         return false;

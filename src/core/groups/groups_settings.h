@@ -6,7 +6,8 @@
  * changes, directly before its definition.  Such a definition is *partial*: it has merely copied
  * the other options, and yields to all of these records.  Any other definition replaces the earlier
  * ones.  A rewind or a restated definition changes no option, so the record "group/ID/restated"
- * makes it partial.
+ * makes it partial.  A creation counts as a change of the default options, and is always partial,
+ * because the other side may have the group already.
  *
  * Releases up to 0.4.0 ignore the records, and their definitions are never partial. */
 #ifndef CORE_GROUPS_GROUPS_SETTINGS_H
@@ -25,10 +26,10 @@ struct group_settings {
     } at[GROUP_SETTINGS];
 };
 
-/* Returns true, and appends the record of the option with this index, if the definition of an
- * existing group has to be preceded by one.  When the group ends, that record is a deletion. */
-bool group_write_setting(const struct group *g, const struct group_definition *definition,
-                         uint32_t index, struct buf *headers, struct buf *body);
+/* Returns true, and appends the record of the option with this index, if the definition has to be
+ * preceded by one.  When the group ends, that record is a deletion. */
+bool groups_write_setting(struct groups *gs, const struct group_definition *definition,
+                          uint32_t index, struct buf *headers, struct buf *body);
 
 /* ---- for the rest of this folder ---- */
 

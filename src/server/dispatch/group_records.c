@@ -156,14 +156,12 @@ write_owner(struct server *s, struct str group, uint64_t user)
 static enum err
 write_settings(struct server *s, const struct group_definition *made)
 {
-    const struct group *g = groups_find(server_groups(s), made->name);
-    enum err            e = ERR_OK;
-    if (!g || (!made->ends &&
-               (!server_has_others(s) || server_find_known_older_member(s, RELEASE_0_5_0))))
+    enum err e = ERR_OK;
+    if (!made->ends && (!server_has_others(s) || server_find_known_older_member(s, RELEASE_0_5_0)))
         return ERR_OK;
     for (uint32_t i = 0; i < GROUP_SETTINGS && e == ERR_OK; i++) {
         struct buf headers = {0}, body = {0};
-        if (group_write_setting(g, made, i, &headers, &body))
+        if (groups_write_setting(server_groups(s), made, i, &headers, &body))
             e = server_publish_own(s, &(struct publish_args){.topic   = STR(RECORD_TOPIC),
                                                              .headers = buf_str(&headers),
                                                              .body    = buf_str(&body),
@@ -306,8 +304,8 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     enum err e = write_alarms(s, made);
     if (e == ERR_OK)
         e = carry_over_owner(s, made);
-    if (e == ERR_OK)
-        e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
+    if (e == ERR_OK && user != 0)
+        e = write_owner(s, made->name, user);
     struct group_definition definition = *made;
     definition.has_older_member        = server_find_known_older_member(s, RELEASE_0_5_0) != NULL;
     if (e == ERR_OK && is_new && made->starts_at_latest)
@@ -316,6 +314,8 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
         definition.start = server_latest_vector(s);
     if (e == ERR_OK && (is_new || made->ends))
         e = write_creation(s, &definition);
+    if (e == ERR_OK)
+        e = write_settings(s, made);
     if (e == ERR_BUSY)
         server_wait_busy(c);
     if (e == ERR_OK)

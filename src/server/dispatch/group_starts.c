@@ -2,10 +2,10 @@
  * server/sections/start.h.
  *
  * A new definition moves such a group past the past, and its start record is deleted when that
- * definition is stored.  A client's group may also have skipped jobs that a rival owes, which
- * core/groups/groups_creations.h finds again.  If the rival is unknown to that module, or its
- * broker may write no view, the group begins a new generation here, in which those jobs are open.
- */
+ * definition is stored.  A client's group may then have skipped jobs that are younger than itself,
+ * or that a rival owes.  core/groups/groups_creations.h finds both again.  If the rival is unknown
+ * to that module, or its broker may write no view, the group begins a new generation here, in which
+ * those jobs are open. */
 #include "base/digits.h"
 #include "core/types/vector.h"
 #include "front/releases.h"
@@ -28,7 +28,7 @@ group_starts_on_record(struct server *s, const struct record *r)
 }
 
 static enum err
-correct_start(struct server *s, const struct group *g)
+correct_start(struct server *s, struct group *g)
 {
     if (group_origin(g) == GROUP_MERGED) /* this start would skip the reopened jobs again */
         return ERR_OK;
@@ -46,9 +46,10 @@ correct_start(struct server *s, const struct group *g)
         group_finished_front(g, &start.cursor);
         CHECK(vector_set(&start.cursor, (struct mark){start.skipped_stream, 0}) == ERR_OK);
     }
-    enum err e = definition.begins_anew || !vector_covers(seen, &start.cursor)
-                     ? dispatch_define_group(s, &definition)
-                     : ERR_OK;
+    bool     is_moved = definition.begins_anew || !vector_covers(seen, &start.cursor);
+    enum err e        = is_moved ? dispatch_define_group(s, &definition) : ERR_OK;
+    if (is_moved && e == ERR_OK && !start.has_rival)
+        group_note_moved_start(g);
     vector_fini(&start.cursor);
     return e;
 }
@@ -63,7 +64,7 @@ group_starts_settle(struct server *s)
     bool                      must_wait = false, is_published = true;
     uint64_t                  id;
     for (struct list *node = NULL; start_next_open(s, &node, &id);) {
-        const struct group *g = groups_find_by_id(server_groups(s), id);
+        struct group *g = groups_find_by_id(server_groups(s), id);
         if (!g)
             continue;
         if (is_due && is_stored)

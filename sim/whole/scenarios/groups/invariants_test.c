@@ -186,6 +186,53 @@ SCENARIO(another_order_of_the_second_creation_gets_a_warning)
                 "0 other_topics");
 }
 
+static void
+expect_options_after(const char *second_options, const char *lease_and_attempts)
+{
+    start_cluster(2);
+    split();
+    call(A, "?topic=job&attempts=3", "new");
+    for (int i = 0; i < 20; i++) /* B's definition will have the higher Lamport time */
+        post(B, "other", "1");
+    call(B, text_of("?topic=job%s", second_options), "new");
+    meet();
+    stop_broker(B);
+    start_broker(B);
+    await_cluster();
+    for (uint32_t broker = A; broker <= B; broker++)
+        expect_text(text_of("%s %s", shown(broker, "lease_ms"), shown(broker, "attempts")),
+                    lease_and_attempts);
+}
+
+SCENARIO(two_creations_keep_the_options_that_each_has_named)
+{
+    expect_options_after("&lease=7s", "7000 3");
+}
+
+SCENARIO(a_second_creation_without_options_resets_none)
+{
+    expect_options_after("", "30000 3");
+}
+
+/* When B catches up, it moves the group's start to the end of A's log. */
+SCENARIO(a_single_creation_at_a_broker_that_is_behind_skips_no_later_job)
+{
+    start_cluster(2);
+    stop_broker(B);
+    post(A, "job", "old");
+    net_isolate(1u << B);
+    start_broker(B);
+    world_run_for(SETTLE_MS);
+    call(B, "?topic=job", "new");
+    post(A, "job", "1");
+    post(B, "job", "2");
+    post(B, "job", "3");
+    expect_text(work(B, 1), "2");
+    meet();
+    expect_text(work(A, 9), "1 3");
+    expect_text(text_of("%s%s", shown(A, "removed"), shown(B, "warnings")), "0");
+}
+
 /* Returns the request that finishes the job which a worker takes now. */
 static const char *
 take_for_later(uint32_t broker)
