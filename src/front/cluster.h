@@ -61,11 +61,12 @@ cluster_member_health(const struct cluster_member *m)
     return m->able ? "ok" : "not ready";
 }
 
-/* Returns true if the member stores and replicates its clients' messages.  A slow one does. */
+/* Returns true if the member stores and replicates its clients' messages.  A slow one does, and so
+ * does one that keeps stalling: `reachable` and `heard_ms` show each of its stalls. */
 static inline bool
 cluster_member_is_serving(const struct cluster_member *m)
 {
-    return m->able || m->illness == ILLNESS_SLOW;
+    return m->able || m->illness == ILLNESS_SLOW || m->illness == ILLNESS_STALLING;
 }
 
 /* The strings in a view are borrowed from the engine.  Use them before returning to the loop, and

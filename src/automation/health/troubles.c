@@ -164,7 +164,7 @@ check_members(struct troubles *t, const struct cluster_view *view)
                        "The broker %s is behind, and lacks messages of other brokers: check its "
                        "network and its disk.",
                        name);
-        else if (!m->self && !m->able)
+        else if (!m->self && !cluster_member_is_serving(m))
             note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S, "The broker %s %s.", name,
                        m->illness != ILLNESS_NONE ? illness_text(m->illness)
                                                   : "cannot serve: see 'hearsay status' there");

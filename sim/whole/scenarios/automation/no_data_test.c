@@ -240,6 +240,21 @@ SCENARIO(an_unplugged_broker_misses_no_values)
     expect_text(states(), "no-data");
 }
 
+/* B counts as stalling for 10 s after its last stall, but is heard in that time. */
+SCENARIO(a_member_that_has_stopped_stalling_delays_no_alarm)
+{
+    start_with_alarm(2, WATCHFUL);
+    for (int i = 0; i < 5; i++) {
+        machine_resume(B);
+        report("room/1?acks=1", COLD, 2);
+        machine_pause(B);
+        pass_seconds(7);
+    }
+    machine_resume(B);
+    report("room/1?acks=1", DEAD, 24);
+    expect_text(states(), "no-data");
+}
+
 SCENARIO(without_the_option_only_the_status_tells)
 {
     char since[40] = "";
