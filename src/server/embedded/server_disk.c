@@ -39,7 +39,8 @@ server_review_disk(struct server *s)
     disk_watch_choose(watch, hangs ? broker_standby(b, server_now(s)) : STANDBY_NONE,
                       s->config->disk_timeout);
     const struct store_writes writes = store_writes(s->embedded->store);
-    if (sync_watch_on_second(&s->embedded->sync_watch, writes.wal_syncs, writes.wal_sync_ms) ||
+    if (sync_watch_on_second(&s->embedded->sync_watch, writes.wal_syncs, writes.wal_sync_ms,
+                             hangs ? 0 : watch->stuck_ms) ||
         watch->gives_way != gave_way || hangs != broker_readiness(b, server_now(s)).disk_hangs)
         server_tell_room(s);
     if (hangs && server_readiness(s).is_relieved)

@@ -17,10 +17,13 @@ lesser(uint64_t a, uint64_t b)
 }
 
 bool
-sync_watch_on_second(struct sync_watch *w, uint64_t count, uint64_t total_ms)
+sync_watch_on_second(struct sync_watch *w, uint64_t count, uint64_t total_ms, uint64_t stuck_ms)
 {
     const struct sync_watch was = *w;
-    if (count == was.count) {
+    if (stuck_ms >= SCORE_MS_MAX) {
+        w->score_ms   = SCORE_MS_MAX;
+        w->typical_ms = lesser(stuck_ms, UINT32_MAX);
+    } else if (count == was.count) {
         w->score_ms -= lesser(w->score_ms, IDLE_CREDIT_MS);
     } else {
         const uint64_t mean_ms = (total_ms - was.total_ms) / (count - was.count);

@@ -10,7 +10,7 @@ run_syncs(struct sync_watch *w, uint64_t sync_ms, int seconds)
     const struct sync_watch was = *w;
     for (int second = 1; second <= seconds; second++) {
         uint64_t ended = sync_ms > 0 ? 1000 * (uint64_t)second / sync_ms : 0;
-        sync_watch_on_second(w, was.count + ended, was.total_ms + ended * sync_ms);
+        sync_watch_on_second(w, was.count + ended, was.total_ms + ended * sync_ms, 0);
         if (w->is_slow != was.is_slow)
             return second;
     }
