@@ -148,8 +148,8 @@ find_lagging_peers(const struct broker *b)
 }
 
 /* Two brokers that are behind each other both stay able, because neither would do better.  So do
- * brokers that lack the same messages: the sender's uplink is then the bottleneck, and the
- * cluster's work should not move behind it. */
+ * brokers that lack the same messages, unless their own lines are narrow: the sender's uplink is
+ * then the bottleneck, and the cluster's work should not move behind it. */
 static void
 add_facts_of_peers(const struct broker *b, struct mono now, struct health_facts *f)
 {
@@ -159,8 +159,8 @@ add_facts_of_peers(const struct broker *b, struct mono now, struct health_facts 
     const uint32_t known   = able | find_peers_without_disk(b, view.linked & view.reachable);
     f->has_member_in_doubt = (roster_members(&b->roster) & ~(1u << ROSTER_SELF) & ~known) != 0;
     f->has_able_peer       = able != 0;
-    f->is_behind_able_peer =
-        (able & b->lag.ahead & ~find_lagging_peers(b)) != 0 && (able & b->lag.alike) == 0;
+    f->is_behind_able_peer = (able & b->lag.ahead & ~find_lagging_peers(b)) != 0 &&
+                             ((able & b->lag.alike) == 0 || b->lag.has_narrow_line);
     for (const struct link *l = b->link; l < b->link + b->link_end; l++) {
         if (l->state != LINK_UP || !(able >> l->member & 1) || l->their_health.keeps_stalling)
             continue;

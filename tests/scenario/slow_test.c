@@ -128,7 +128,8 @@ carry_one_copy(uint32_t brokers, bool all)
     while (!sim_is_level(s))
         sim_run(s, 100);
     assert_in_range(sim_sent_bytes(s, A) - sent, BYTES, BYTES / 100 * 115);
-    assert_int_equal(epoch(s, A), before);
+    /* Brokers that are slow to each other, too, give way to A.  Each may hold the office once. */
+    assert_in_range(epoch(s, A), before, all ? before + brokers - 1 : before);
     assert_int_equal(sim_frames(s, FRAME_HELLO), hellos);
     oracle_check(s);
     sim_free(s);

@@ -90,20 +90,57 @@ review_member(struct lag *lag, const struct journal *j, uint32_t slot, uint32_t 
         begin_round(lag, unused, j, slot);
 }
 
+/* Returns the highest head that two of the peers have. */
+static uint64_t
+find_shared_head(const struct stream *s, uint32_t peers)
+{
+    uint64_t highest = 0, second = 0;
+    for (; peers != 0 && !list_is_empty(&s->lacking); peers &= peers - 1) {
+        const uint64_t head  = s->known[__builtin_ctz(peers)];
+        const uint64_t lower = head < highest ? head : highest;
+        second               = lower > second ? lower : second;
+        highest              = head > highest ? head : highest;
+    }
+    return second;
+}
+
+static void
+review_own_line(struct lag *lag, const struct journal *j, uint32_t peers, uint64_t passed_ms)
+{
+    struct lag_round    *round = &lag->shared;
+    const struct stream *s;
+    lag->has_narrow_line &= lag_is_noticeable(lag);
+    round->age_ms += passed_ms;
+    for (uint32_t i = 0; i < round->wanted.count; i++) {
+        s = journal_find(j, round->wanted.at[i].stream);
+        if (s && s->held < round->wanted.at[i].seq && s->held < find_shared_head(s, peers)) {
+            lag->has_narrow_line |= round->age_ms > LAG_LEVEL_MS;
+            return;
+        }
+    }
+    vector_reset(&round->wanted);
+    round->age_ms = 0;
+    for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
+        if (s->held < find_shared_head(s, peers))
+            (void)!vector_raise(&round->wanted, (struct mark){s->id, find_shared_head(s, peers)});
+}
+
 void
 lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono now)
 {
     uint64_t passed_ms = mono_since(now, lag->looked_at);
     uint32_t judged    = peers != 0 ? peers | 1u << ROSTER_SELF : 0;
+    passed_ms          = passed_ms < STEP_MS_MAX ? passed_ms : STEP_MS_MAX;
     lag->looked_at     = now;
     lag->behind &= judged;
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
         if (judged >> slot & 1)
-            review_member(lag, j, slot, peers, passed_ms < STEP_MS_MAX ? passed_ms : STEP_MS_MAX);
+            review_member(lag, j, slot, peers, passed_ms);
         else
             for (uint32_t i = 0; i < LAG_ROUNDS; i++)
                 vector_reset(&lag->round[slot][i].wanted);
     }
+    review_own_line(lag, j, peers, passed_ms);
     if (!(lag->behind >> ROSTER_SELF & 1))
         lag->ahead = lag->alike = 0;
     lag->heads_late_ms = 0;
@@ -122,6 +159,7 @@ lag_is_noticeable(const struct lag *lag)
 void
 lag_fini(struct lag *lag)
 {
+    vector_fini(&lag->shared.wanted);
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
         for (uint32_t i = 0; i < LAG_ROUNDS; i++)
             vector_fini(&lag->round[slot][i].wanted);

@@ -13,6 +13,10 @@
  * receiver then learns late of its own lack, so it counts that delay as part of its round.  It also
  * learns late what the sender has, so it gives way unless the sender itself says that it lags.
  *
+ * If several brokers wait for the same messages, the sender's uplink may be the bottleneck, or the
+ * lines of the receivers.  A further round tells these apart.  It wants only messages that two
+ * peers have, so it lasts long only if neither can deliver them in time.
+ *
  * A broker does not count the messages that only wait for its own disk.  A checkpoint holds them up
  * for several syncs, and only the time of each sync tells a slow disk from a hanging one
  * (server/embedded/disk_watch.h). */
@@ -33,7 +37,9 @@ struct lag {
         struct vector wanted; /* empty: the round is not running */
         uint64_t      age_ms;
     } round[MEMBERS_MAX][LAG_ROUNDS];
-    uint32_t behind;
+    uint32_t         behind;
+    struct lag_round shared;
+    bool has_narrow_line; /* `shared` has lasted LAG_LEVEL_MS since the lag became noticeable */
     /* While this broker is behind: the peers that had messages for which it waited too long, and
      * those that lacked some of them as well. */
     uint32_t    ahead, alike;

@@ -140,6 +140,40 @@ SCENARIO(work_goes_on_if_one_broker_hangs_and_the_coordinator_is_far_behind)
     expect_work_to_go_on_at(A);
 }
 
+static void
+send_ballast(uint32_t broker)
+{
+    const char *body = text_of("%*s", 200000, "");
+    for (uint32_t i = 0; i < 16; i++)
+        hang_up(expect_http(201, broker, "POST /topics/bulk", body));
+}
+
+/* Both wait for the same messages, as they would if A's uplink were the bottleneck. */
+SCENARIO(work_goes_on_if_two_brokers_are_far_behind)
+{
+    start_with_duties(3);
+    for (uint32_t ill = B; ill <= C; ill++) {
+        net_narrow(A, ill, NARROW_BYTES_PER_S);
+        net_narrow(B + C - ill, ill, NARROW_BYTES_PER_S);
+    }
+    send_ballast(A);
+    expect_work_to_go_on_at(A);
+}
+
+SCENARIO(work_does_not_move_behind_a_narrow_uplink)
+{
+    start_cluster(3);
+    net_narrow(A, B, NARROW_BYTES_PER_S);
+    net_narrow(A, C, NARROW_BYTES_PER_S);
+    send_ballast(A);
+    for (uint32_t second = 0; second < 120; second++) {
+        world_run_for(1000);
+        hang_up(expect_http(200, B, "GET /readyz", ""));
+        hang_up(expect_http(200, C, "GET /readyz", ""));
+    }
+    expect_that(machine_is_coordinator(C));
+}
+
 /* In this run, A restarts while B's disk hangs, and B announces messages that it cannot supply.  A
  * has to take over without them.  It then repeats a will, which B stores two minutes later. */
 SCENARIO(a_broker_restarts_beside_a_hanging_disk)
@@ -234,6 +268,33 @@ SCENARIO(one_long_sync_moves_nothing)
     disk_set_hanging(B, false);
     world_run_for(30000);
     expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
+}
+
+SCENARIO(an_endless_sync_moves_the_office_also_without_a_disk_timeout)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "disk-timeout", "0");
+    start_cluster(2);
+    disk_set_hanging(B, true);
+    http_begin(B, "POST /topics/t", "1");
+    expect_within(20000, machine_is_coordinator(A));
+    expect_text(health_of_peer(A), "slow");
+    expect_http(200, B, "GET /readyz", "");
+    expect_http(503, B, "GET /readyz?for=jobs", "");
+}
+
+/* The broker loses nothing, and is not gone. */
+SCENARIO(a_slow_disk_raises_no_alarm)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "self-alarms", "yes");
+    start_cluster(2);
+    disk_set_slow(B, 2000, 0);
+    while (!machine_is_coordinator(A))
+        hang_up(expect_http(201, B, "POST /topics/t", "1"));
+    for (uint32_t second = 0; second < 60; second += 2)
+        hang_up(expect_http(201, B, "POST /topics/t", "1"));
+    expect_http(204, A, "GET /topics/$alarms/%23?cursor=earliest&wait=0", "");
 }
 
 /* Such a worker may be at the shared address, and know no other broker. */
