@@ -105,8 +105,8 @@ group_report_warning(const struct group *g, enum group_warning w,
         break;
     case GROUP_WARNING_SKIPPED:
         snprintf(rest, room,
-                 "was created twice, and the later start has skipped jobs: rewind the group to run "
-                 "them, which also repeats finished jobs");
+                 "was created twice, or at a broker that was behind, and has skipped jobs: rewind "
+                 "the group to run them, which also repeats finished jobs");
         break;
     case GROUP_WARNINGS:
         break;

@@ -11,9 +11,9 @@
  * of the best record, with the next generation.
  *
  * The best record has the highest generation, then the earliest time, then the lowest id.  Ids are
- * random and records never change, so both sides of a partition end with the same records.  A
- * broker that was rebuilt alone with the new key has written generation 0, and gives way when it
- * meets the others, whatever its clock says.
+ * random and records never change, so both sides of a partition end with the same records.  If a
+ * broker starts with an empty disk and the new key while it is cut off, it writes generation 0. The
+ * others' record has a higher generation, and so wins when they meet, whatever the clocks say.
  *
  * Releases before 0.6.0 always use the derived secret of their first key.  The two copies of a
  * publish must have the same hash at all brokers, so beside such a member a new key inherits

@@ -1,7 +1,8 @@
 /* exclusions.h - finds the topics that the broker's configuration gives `statistics = no`.
  *
- * The answer to a page of points does not say which rule or limit has kept a point out.  But every
- * release lists its [topic] sections in GET /config, and whoever may import may also read that. */
+ * The answer to a page of points does not say which rule or limit has kept a point out.  So the
+ * command reads the [topic] sections from GET /config.  Brokers of all releases have that route,
+ * and the right to import includes the right to read it. */
 #ifndef CLI_HISTORY_EXCLUSIONS_H
 #define CLI_HISTORY_EXCLUSIONS_H
 

@@ -64,9 +64,10 @@ struct group_summary group_summarize(const struct group *g);
 /* Tells the group that the reader which counts its backlog is at the end of the log. */
 void group_on_counted(struct group *g);
 
-/* A new dispatcher counts jobs that are done or held already, and they may leave the log before it
- * reads them.  This takes such jobs for read, so that they do not count as lost.  `counted` has the
- * first counted job of each stream, and `left` the first that the log still has. */
+/* A new dispatcher's count of the backlog includes jobs that are finished or leased.  If such a job
+ * expires before the dispatcher reads it, it would count as lost, so this function marks it as
+ * read. For each stream, `counted` has the first counted job, and `left` the first one still in the
+ * log. */
 void group_pass_settled(struct group *g, const struct vector *counted, const struct vector *left);
 
 /* Lowers `from` so that it covers no open job, apart from the missing ones. */

@@ -279,8 +279,7 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
         return ACCESS_NEWCOMER_TEXT;
     case READINESS_BEHIND:
         return "this broker is far behind a healthy one: use that broker, and check the network "
-               "and "
-               "the disk of this one";
+               "and the disk of this one";
     case READINESS_READY: /* only for jobs */
         return r->is_slow ? "the disk of this broker is slow, so jobs run faster at another one: "
                             "check the disk"

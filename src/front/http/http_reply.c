@@ -12,8 +12,8 @@
 
 enum { COMMON_MAX = 5 };
 
-/* What depends on the request alone: whether all of it counted, and what a page of an allowed
- * origin needs to see the answer. */
+/* Adds the headers that depend only on the request: they name the parts of it that the broker has
+ * ignored, and let a web page of an allowed origin read the answer. */
 static size_t
 add_common(const struct http_reply_as *as, uint16_t status, struct http_header *header)
 {

@@ -29,8 +29,8 @@ void watch_expiries_fini(struct watch_expiries *x);
 void watch_expiries_note(struct watch_expiries *x, const struct entry *e);
 /* Finds the values that are due.  Returns false if a forgotten value may be among them. */
 bool watch_expiries_tick(struct watch_expiries *x, struct wall now);
-/* Sets *clearing to the first value that is due, with an empty body, or returns false.  Its texts
- * are valid until the caller passes it to watch_expiries_note(), which it has to do next. */
+/* Sets *clearing to the first value that is due, with an empty body, or returns false.  The caller
+ * must send the entry, and then pass it to watch_expiries_note(), which frees its strings. */
 bool watch_expiries_next(const struct watch_expiries *x, struct entry *clearing);
 
 #endif

@@ -109,8 +109,8 @@ run_merge(struct server *s, struct reader *r, struct group *g)
     uint64_t                     reopened = has_whole_log(s, g) ? group_end_merge(g, &to) : 0;
     if (reopened > 0)
         tracef(TRACE_INFO,
-               "work group %.*s was created twice; it now hands out %llu job%s that the later "
-               "start had skipped",
+               "work group %.*s was created twice, or at a broker that was behind; it now hands "
+               "out %llu job%s that its start had skipped",
                STR_ARG(group_name(g)), (unsigned long long)reopened, reopened == 1 ? "" : "s");
     reader_end(s, r);
 }

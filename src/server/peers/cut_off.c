@@ -73,8 +73,7 @@ cut_off_report(struct server *s)
             tracef(TRACE_WARN,
                    "the member %.*s:%u is cut off from this broker, because it uses none of "
                    "this broker's cluster keys: give it the same cluster-key, or run 'hearsay "
-                   "forget %s' "
-                   "once all other brokers have this key alone",
+                   "forget %s' once all other brokers have this key alone",
                    STR_ARG(roster_host(m)), addr->port, address);
     }
     all->count = 0;

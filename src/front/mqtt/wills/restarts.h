@@ -14,8 +14,10 @@
 #include "front/cluster.h"
 
 enum {
+    /* Half of MQTT_RETURN_MS, so that the process itself cannot be sending the same will. */
     RESTARTS_YOUNG_MS = 5000,
-    RESTARTS_LOOP_MS  = 60000,
+    /* A process that lives this long has had ample time to send the wills of its predecessor. */
+    RESTARTS_LOOP_MS = 60000,
     /* The wills of further processes wait until those of these ones are sent. */
     RESTARTS_ENDED_MAX = 64,
 };
