@@ -45,6 +45,7 @@ struct creation {
     struct buf            body;
     struct str            filter; /* borrowed from `body` */
     bool                  is_view;
+    bool                  is_mixed; /* a view that the current merge ignores: see may_be_mixed() */
     struct mark          *exceptions; /* sorted */
     uint32_t              exception_count;
 };
@@ -64,6 +65,12 @@ struct group_creations {
     struct mono  changed_at, retry_at;
     uint64_t     warnings;
     struct merge merge;
+    /* A peer that has missed the deletions sends the old records again, which must not cause a
+     * second merge.  This is a ring of the last deletions. */
+    struct tombstone {
+        uint64_t author, lamport;
+    } deleted[RECORDS_MAX];
+    uint32_t deleted_count;
 };
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): `c` is declared */
@@ -183,6 +190,16 @@ find_creation(const struct group *g, uint64_t author)
     if (c->author == author)
         return c;
     return NULL;
+}
+
+static bool
+is_deleted(const struct group *g, uint64_t author, uint64_t lamport)
+{
+    for (uint32_t i = 0; g->creations && i < RECORDS_MAX; i++)
+        if (g->creations->deleted[i].author == author &&
+            g->creations->deleted[i].lamport >= lamport)
+            return true;
+    return false;
 }
 
 /* Takes `c` over. */
@@ -402,12 +419,15 @@ creations_on_record(struct groups *gs, const struct record *r, bool is_live)
         return;
     struct group    *g     = r->body.n > 0 ? groups_by_id(gs, id) : groups_peek(gs, id);
     struct creation *known = g ? find_creation(g, author) : NULL;
-    if (!g || (known && known->lamport >= r->lamport))
+    if (!g || (known && known->lamport >= r->lamport) || is_deleted(g, author, r->lamport))
         return;
     struct creation *c = parse_creation(author, r->body);
     if (!c) {
         if (known)
             remove_creation(g, known);
+        if (g->creations)
+            g->creations->deleted[g->creations->deleted_count++ % RECORDS_MAX] =
+                (struct tombstone){author, r->lamport};
         return;
     }
     const struct creation *any = next_creation(g, NULL);
@@ -523,6 +543,25 @@ group_creation_warnings(const struct group *g)
     return g->creations ? g->creations->warnings : 0;
 }
 
+/* A broker may get the rival's progress before the rival's record, through a third broker with
+ * which it is comparing its records.  Its view then calls all jobs before the rival's start
+ * finished.  The third broker has had the record first, so its view is the one to believe. */
+static bool
+may_be_mixed(const struct group *g, const struct creation *view)
+{
+    CREATIONS_EACH(rival, g)
+    {
+        if (compare_creations(&rival->facts, &view->facts) == 0 ||
+            !vector_covers(&view->seen, &rival->start))
+            continue;
+        CREATIONS_EACH(other, g)
+        if (other->is_view && compare_creations(&other->facts, &view->facts) == 0 &&
+            !vector_covers(&other->seen, &rival->start))
+            return true;
+    }
+    return false;
+}
+
 const struct vector *
 group_begin_merge(struct group *g)
 {
@@ -534,7 +573,8 @@ group_begin_merge(struct group *g)
     CREATIONS_EACH(c, g)
     {
         struct vector front = {0};
-        if (compare_creations(&c->facts, &first->facts) != 0)
+        c->is_mixed         = c->is_view && may_be_mixed(g, c);
+        if (c->is_mixed || compare_creations(&c->facts, &first->facts) != 0)
             continue;
         (void)!vector_copy(&front, &c->seen);
         for (const struct mark *e = c->exceptions; e != c->exceptions + c->exception_count; e++)
@@ -588,7 +628,7 @@ group_merge_job(struct group *g, const struct entry *job)
     CREATIONS_EACH(c, g)
     {
         bool is_in = is_in_scope(c, job);
-        is_viewed |= is_in && is_finished_in_view(c, job->mark);
+        is_viewed |= is_in && !c->is_mixed && is_finished_in_view(c, job->mark);
         is_in_all_scopes &= is_in;
     }
     m->has_old |= is_old && !looks_done;
