@@ -112,7 +112,7 @@ claims_are_left_to_peer(const struct mqtt_share *s)
         if (!peers_of(s)->at[i].is_able || claim_of(s, i).members == 0)
             continue;
         const struct readiness ready = server_readiness(s->server);
-        return ready.is_relieved || ready.is_slow;
+        return ready.is_relieved || ready.is_slow || !server_has_caught_up(s->server);
     }
     return false;
 }

@@ -32,7 +32,7 @@
  * status of the share, no slot stays active until that peer has answered.  Its log may be full of
  * messages that are new to this broker, and that only its progress shows to be finished.
  *
- * A broker that cannot store or is behind claims nothing while an able peer has members.
+ * A broker that is ill, or has yet to catch up, claims nothing while an able peer has members.
  *
  * The invariant holds among brokers that are present to each other.  When a broker is lost, the
  * others claim its slots, and continue from the last status that any of them has.  A broker that
