@@ -240,6 +240,8 @@ on_tend_done(struct server *s, struct tick_job *j)
     disk_watch_on_tick_done(&s->embedded->disk_watch, j->is_probe);
     s->rates.backup_time = j->backup_time;
     server_looked(s, &j->disk);
+    if (j->is_probe) /* the hang may be over */
+        server_tell_room(s);
     retention_review_wait(s);
     if (j->is_hold_overdue)
         LAYERS_EACH (l, s, on_overdue_hold)

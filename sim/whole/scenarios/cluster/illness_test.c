@@ -313,7 +313,41 @@ SCENARIO(the_only_worker_still_gets_jobs_at_a_slow_broker)
     expect_text(member_of(at_slow, "messages.0.body"), "second");
 }
 
+/* A hanging disk gets one probe a second, and the fifth ends the refusals. */
+SCENARIO(publishes_are_accepted_as_soon_as_the_disk_answers_again)
+{
+    start_cluster(2);
+    disk_set_hanging(B, true);
+    http_begin(B, "POST /topics/t", "1");
+    world_run_for(20000);
+    expect_http(507, B, "POST /topics/t", "2");
+    disk_set_hanging(B, false);
+    world_run_for(5010);
+    expect_http(201, B, "POST /topics/t", "3");
+}
+
 /* ---- a broker that is behind ---- */
+
+/* B could deliver nothing before it has caught up, which takes several of its syncs. */
+SCENARIO(a_broker_that_catches_up_takes_no_part_of_a_share)
+{
+    start_cluster(2);
+    struct actor *member = connects(A, "client=a clean=1");
+    acknowledges(member, true);
+    subscribes(member, "filter=$share/g/job qos=1");
+    stop_broker(B);
+    expect_http(200, A, "POST /groups/news?topic=news", "");
+    net_isolate(1u << B);
+    start_broker(B);
+    disk_set_slow(B, 9000, 0);
+    net_heal_all();
+    subscribes(connects(B, "client=b clean=1"), "filter=$share/g/job qos=1");
+    world_run_for(3000);
+    for (uint32_t i = 1; i <= 8; i++)
+        hang_up(expect_http(201, A, "POST /topics/job", text_of("%u", i)));
+    world_run_for(1000);
+    expect_text(sorted(payloads(member)), "1 2 3 4 5 6 7 8");
+}
 
 SCENARIO(a_broker_behind_an_able_one_is_not_ready_but_serves_its_clients)
 {
