@@ -58,6 +58,8 @@ check_is_sent(struct judge *j, const struct connection *c)
     bool    is_dropped =
         c->next && (judge_was_disturbed(j, c, sent_at, earlier_of(back, due + PROMPT_MS)) ||
                     timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
+    /* A broker that fetches a whole log gets the answers to its takeovers late. */
+    is_dropped |= next && timeline_began(t, NEW_DISKS, 1u << next->broker, back - CALM_MS, back);
     /* A crash before the will's commit restores the will, and the client's return discards it. */
     int64_t published_at = earlier_of(back, due);
     is_dropped |= next && next->next &&
