@@ -89,7 +89,7 @@ bench-hooks: $(BUILD)/hearsay
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
 	bench/groups/run --build $(BUILD)
 
-#: make bench-clients       the clients for JavaScript and Python, beside the npm package nats
+#: make bench-clients       the clients for JavaScript and Python, beside nats.js and redis-py
 .PHONY: bench-clients
 bench-clients: $(BUILD)/hearsay
 	BROKER_BIN=$< bench/clients/run $(BENCH)
