@@ -1,6 +1,7 @@
 #include "front/group_request.h"
 
 #include "base/digits.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "base/trace.h"
 #include "base/when.h"
@@ -28,6 +29,7 @@ enum {
     ATTEMPTS_MAX = 1000000,
     DAY_MS       = 86400000,
     ID_BYTES_MIN = DIGITS_HEX64 + 2,
+    LEASES_MAX   = 1000, /* each may need a question to the other brokers */
 };
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
@@ -579,14 +581,11 @@ group_request_render_lease(const struct conn *c, uint64_t group, struct mark m, 
 
 /* ---- settling messages ---- */
 
-/* Leaves *token unchanged if the parameter was not given.  A token names an attempt, so its last
- * five digits are not all zero. */
+/* A token names an attempt, so its last five digits are not all zero. */
 static bool
-read_token(const struct group_request *request, uint64_t *token)
+read_token(struct str text, uint64_t *token)
 {
-    struct str text = request->given[GROUP_LEASE_TOKEN];
-    return !is_given(request, GROUP_LEASE_TOKEN) ||
-           (text.n == DIGITS_HEX64 && digits_read_hex64(text.p, token) && *token << 44 != 0);
+    return text.n == DIGITS_HEX64 && digits_read_hex64(text.p, token) && *token << 44 != 0;
 }
 
 /* Parses a message id, "STREAM-SEQ".  `before` is the text of the previous id, whose value *m still
@@ -622,6 +621,32 @@ read_ids(struct str ids, struct group_result *r)
     return r->count > 0;
 }
 
+/* The arrays have room for every list that is valid. */
+static bool
+read_leases(const struct group_request *request, struct group_settlement *s,
+            struct group_refusal *w)
+{
+    struct group_result *r    = &s->result;
+    struct str           rest = request->leases, one, before = {0};
+    struct mark          m = {0};
+    if (request->ids.n > 0 || is_given(request, GROUP_LEASE_TOKEN) ||
+        is_given(request, GROUP_ATTEMPT))
+        return refuse_parameter(w, "leases has the ids and their tokens: leave out id, "
+                                   "lease_token and attempt");
+    for (uint64_t token; str_next_item(&rest, &one); r->count++) {
+        struct str id = str_take_until(&one, ':');
+        if (!read_id(id, before, &m) || !read_token(one, &token))
+            return refuse_parameter(w, "each item of leases must be the id of a message, a colon "
+                                       "and its lease_token, with commas between the items");
+        if (r->count == LEASES_MAX)
+            return refuse_parameter(w, "leases has more than 1000 items: send fewer at a time");
+        r->marks[r->count]  = m;
+        s->tokens[r->count] = token;
+        before              = id;
+    }
+    return r->count > 0 || refuse_parameter(w, "leases is empty: name at least one ID:TOKEN");
+}
+
 bool
 group_request_is_settle_verb(struct str verb)
 {
@@ -630,16 +655,18 @@ group_request_is_settle_verb(struct str verb)
 }
 
 static bool
-read_result(struct str verb, const struct group_request *request, struct group_result *r,
+read_result(struct str verb, const struct group_request *request, struct group_settlement *s,
             struct group_refusal *w)
 {
-    uint64_t delay_ms = UINT64_MAX, lease_ms = 0;
-    bool     is_final = false;
+    struct group_result *r        = &s->result;
+    uint64_t             delay_ms = UINT64_MAX, lease_ms = 0;
+    bool                 is_final = false;
     if (!read_ms(request, GROUP_DELAY, &delay_ms) || !read_ms(request, GROUP_LEASE, &lease_ms))
         return refuse_parameter(w, "delay and lease must be times up to 1d");
     if (!read_number(request, GROUP_ATTEMPT, UINT32_MAX, &r->attempt))
         return refuse_parameter(w, "attempt must be the number that came with the messages");
-    if (!read_token(request, &r->token))
+    if (is_given(request, GROUP_LEASE_TOKEN) &&
+        !read_token(request->given[GROUP_LEASE_TOKEN], &r->token))
         return refuse_parameter(w, "lease_token must be the text that came with the messages");
     if (is_given(request, GROUP_FINAL) && !text_to_flag(request->given[GROUP_FINAL], &is_final))
         return refuse_parameter(w, "final must be 0 or 1");
@@ -650,30 +677,30 @@ read_result(struct str verb, const struct group_request *request, struct group_r
                                             : VERB_FAIL;
     r->ms   = r->verb == VERB_EXTEND ? lease_ms : delay_ms;
     group_result_set_reason(r, request->given[GROUP_REASON]);
+    if (s->tokens)
+        return read_leases(request, s, w);
     return read_ids(request->ids, r) ||
            refuse_parameter(w, "id must be the ids of messages, with commas between them");
 }
 
 bool
-group_request_read_result(const struct conn *c, const struct group *g, struct str verb,
-                          const struct group_request *request, struct group_result *result,
-                          struct group_refusal *refusal)
+group_request_read_settlement(const struct conn *c, const struct group *g, struct str verb,
+                              const struct group_request *request,
+                              struct group_settlement *settlement, struct group_refusal *refusal)
 {
-    group_result_init(result, g, request->ids.n / ID_BYTES_MIN + 1);
-    if (!read_result(verb, request, result, refusal)) {
-        group_result_fini(result);
+    struct group_result *result = &settlement->result;
+    size_t capacity = (request->leases.p ? request->leases.n : request->ids.n) / ID_BYTES_MIN + 1;
+    *settlement     = (struct group_settlement){0};
+    group_result_init(result, g, capacity);
+    if (request->leases.p)
+        settlement->tokens = mem_new(capacity * sizeof *settlement->tokens);
+    if (!read_result(verb, request, settlement, refusal)) {
+        group_settlement_fini(settlement);
         return false;
     }
     /* "done" counts even if the lease has passed to another worker. */
     result->worker = result->verb == VERB_DONE ? 0 : server_group_worker(c);
     return true;
-}
-
-bool
-group_request_settle(const struct conn *c, struct group *g, struct group_result *result)
-{
-    group_apply_result(g, result, server_now(conn_server(c)));
-    return group_result_count_below(result, VERDICT_STORING) == 0;
 }
 
 /* `first` is the index of the first message that was refused. */
@@ -726,13 +753,4 @@ group_request_check_answers(const struct group_answers *answers, struct group_re
                            "the broker that has the lease has not confirmed the result: repeat "
                            "the call, with its lease_token");
     return first == answers->result->count || refuse_not_leased(answers, first, refusal);
-}
-
-void
-group_request_render_result(const struct group_result *result, struct buf *out)
-{
-    uint32_t already = group_result_count_below(result, VERDICT_STORING);
-    render(out, STR("\"settled\":"));
-    render_u64(out, result->count - already);
-    render_count(out, "already_done", already);
 }

@@ -15,6 +15,7 @@
 #ifndef FRONT_GROUP_REQUEST_H
 #define FRONT_GROUP_REQUEST_H
 
+#include "front/group_settlement.h"
 #include "front/groups.h"
 
 /* GROUP_TOPIC to GROUP_ORDERED_BY define a group.  The others belong to taking and settling, and
@@ -53,6 +54,7 @@ struct group_request {
     struct str name;                    /* the name of the group */
     struct str given[GROUP_PARAMETERS]; /* `p` is NULL if the parameter was not given */
     struct str ids;                     /* the messages to settle: ids separated by commas */
+    struct str leases;                  /* the same as ID:TOKEN; `p` is NULL if it was not given */
     /* Filters in addition to given[GROUP_TOPIC]; there is room for one too many. */
     struct str filters[GROUP_FILTERS_MAX + 1];
     uint32_t   filter_count;
@@ -137,27 +139,18 @@ void group_request_render_lease(const struct conn *c, uint64_t group, struct mar
 /* Returns true if `verb` is "done", "fail", "later" or "extend". */
 bool group_request_is_settle_verb(struct str verb);
 
-/* Reads a request with such a verb into *result, which the caller frees with group_result_fini().
- * If a parameter or an id is not valid, or if there is no id, the function returns false, fills
- * *refusal, and leaves nothing to free.
- *
- * Settling cannot be undone, so the front asks server_group_has_room() first.  If
- * group_request_settle() then returns true, the front calls server_group_write(), and otherwise
- * server_forward_result(). */
-bool group_request_read_result(const struct conn *c, const struct group *g, struct str verb,
-                               const struct group_request *request, struct group_result *result,
-                               struct group_refusal *refusal);
-
-/* Applies the result to this broker's leases.  Returns true if that has settled all messages. */
-bool group_request_settle(const struct conn *c, struct group *g, struct group_result *result);
+/* Reads a request with such a verb into *settlement, which the caller frees with
+ * group_settlement_fini().  If a parameter or an id is not valid, or if there is no id, the
+ * function returns false, fills *refusal, and leaves nothing to free. */
+bool group_request_read_settlement(const struct conn *c, const struct group *g, struct str verb,
+                                   const struct group_request *request,
+                                   struct group_settlement    *settlement,
+                                   struct group_refusal       *refusal);
 
 /* Returns true if server_forward_result() has left no message unsettled.  Otherwise it fills
  * *refusal; the other messages of the result are settled all the same. */
 bool group_request_check_answers(const struct group_answers *answers,
                                  struct group_refusal       *refusal);
-
-/* Appends "settled" and "already_done" to `out` as JSON members, without a comma at either end. */
-void group_request_render_result(const struct group_result *result, struct buf *out);
 
 /* Returns true if the connection may read all topics of the group. */
 bool group_request_may_read(const struct conn *c, const struct group *g);

@@ -31,6 +31,7 @@ struct http_group {
     struct large_body_insert large;
     bool                     is_take;
     uint64_t                 changed; /* the id of the group that the request changes, or 0 */
+    struct group_settlement  settlement;
 };
 
 static enum err
@@ -48,7 +49,7 @@ reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w
 /* ---- parameters ---- */
 
 /* JSON sockets have the same parameters, so group_request.h checks the values. */
-enum { ID = GROUP_PARAMETERS, HOLD };
+enum { ID = GROUP_PARAMETERS, LEASES, HOLD };
 static const struct http_param rows[] = {
     [GROUP_TOPIC] = HTTP_PARAM("topic", FILTER,
                                "up to 15 filters; a new group needs one, and they cannot change",
@@ -90,7 +91,11 @@ static const struct http_param rows[] = {
         HTTP_PARAM("grace", TEXT, "with hold, how long the leases outlast the connection"),
     [GROUP_OWN_ADDRESS] = HTTP_PARAM("own_address", TEXT,
                                      "the worker's IP:PORT; a connection from there gets no grace"),
-    [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages", .is_required = true, .is_list = true),
+    [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages, unless leases names them",
+                      .is_list = true),
+    [LEASES] =
+        HTTP_PARAM("leases", TEXT, "up to 1000 messages as ID:TOKEN, each with a result of its own",
+                   .is_list = true),
     [HOLD] = HTTP_PARAM("hold", RAW, "give the messages to others when this connection ends",
                         .schema = "0..1"),
 };
@@ -160,8 +165,23 @@ read_json_settings(const struct server *s, struct str body, uint8_t *room, struc
     return used > 0 && used + nulls == members.count;
 }
 
-/* Libraries encode a list either as "id=A%2CB" or as "id=A&id=B".  The ids are joined in h->text.
- */
+/* Libraries encode a list either as "id=A%2CB" or as "id=A&id=B". */
+static struct str
+join_values(const struct http_value *first, struct arena *arena)
+{
+    size_t bytes = 0;
+    if (!first->next)
+        return first->text;
+    HTTP_VALUES_EACH (v, first)
+        bytes += v->text.n + 1;
+    uint8_t *joined = arena_take(arena, bytes), *end = joined;
+    HTTP_VALUES_EACH (v, first) {
+        str_copy(&end, v->text);
+        *end++ = ',';
+    }
+    return (struct str){joined, bytes};
+}
+
 static void
 fill_group_request(struct http_conn *h, const struct http_arguments *given, bool is_definition,
                    struct group_request *a)
@@ -179,12 +199,8 @@ fill_group_request(struct http_conn *h, const struct http_arguments *given, bool
     bool is_overruled              = topic->is_in[0] && topic->is_in[1] && !topic->next->next;
     HTTP_VALUES_EACH (more, is_overruled ? NULL : topic->next)
         group_request_add_filter(a, more->text);
-    buf_reset(&h->text);
-    HTTP_VALUES_EACH (id, &given->value[ID]) {
-        render(&h->text, id->text);
-        render(&h->text, STR(","));
-    }
-    a->ids = h->text.n > 0 ? buf_str(&h->text) : STR("");
+    a->ids    = join_values(&given->value[ID], given->ask->arena);
+    a->leases = join_values(&given->value[LEASES], given->ask->arena);
     if (is_definition && h->as.unread)
         h->as.unread = !read_json_settings(conn_server(given->conn), body,
                                            arena_take(given->ask->arena, body.n), a);
@@ -224,6 +240,7 @@ free_call(struct http_conn *h)
         return;
     blob_drop(h->group->large.body.blob);
     buf_fini(&h->group->body);
+    group_settlement_fini(&h->group->settlement);
     mem_free(h->group);
     h->group = NULL;
 }
@@ -237,6 +254,7 @@ reply_group_call(struct conn *c, struct http_conn *h)
     said.body               = buf_str(&body);
     h->group                = NULL;
     http_reply(c, h, &said);
+    group_settlement_fini(&call->settlement);
     mem_free(call);
     blob_drop(said.longer.body.blob);
     buf_fini(&body);
@@ -469,11 +487,11 @@ static const struct solo_call group_call = {
 /* ---- settling messages ---- */
 
 static void
-render_result(const struct group_result *result, struct buf *out)
+render_settlement(struct http_group *call)
 {
-    render(out, STR("{"));
-    group_request_render_result(result, out);
-    render(out, STR("}\n"));
+    render(&call->body, STR("{"));
+    group_settlement_render(&call->settlement, &call->body);
+    render(&call->body, STR("}\n"));
 }
 
 static void
@@ -481,12 +499,13 @@ on_result_forwarded(struct conn *c, const struct group_answers *answers)
 {
     struct http_conn    *h = conn_state(c);
     struct group_refusal refusal;
-    if (!group_request_check_answers(answers, &refusal)) {
+    enum err             e = group_settlement_merge(&h->group->settlement, answers, &refusal);
+    if (e == ERR_REFUSED) {
         reply_refusal(c, h, &refusal);
-        return;
+    } else if (e == ERR_OK) {
+        render_settlement(h->group);
+        reply_group_call(c, h);
     }
-    render_result(answers->result, &h->group->body);
-    reply_group_call(c, h);
 }
 
 static enum err
@@ -494,18 +513,16 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
                 struct str verb)
 {
     struct group_refusal refusal;
-    struct group_result  result;
     if (!server_group_has_room(c))
         return retry_later(h);
-    if (!group_request_read_result(c, g, verb, a, &result, &refusal))
-        return reply_refusal(c, h, &refusal);
     struct http_group *call = begin_group_call(h);
-    if (!group_request_settle(c, g, &result)) {
-        server_forward_result(c, g, &result, on_result_forwarded);
+    if (!group_request_read_settlement(c, g, verb, a, &call->settlement, &refusal))
+        return reply_refusal(c, h, &refusal);
+    if (!group_settlement_apply(c, g, &call->settlement)) {
+        group_settlement_forward(c, g, &call->settlement, on_result_forwarded);
         return ERR_OK;
     }
-    render_result(&result, &call->body);
-    group_result_fini(&result);
+    render_settlement(call);
     return wait_for_disk(c, h, server_group_write(c, g, HTTP_REF_CALL));
 }
 
@@ -528,7 +545,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (!http_params_read(c, ask, &http_group_call_params, &given))
         return ERR_OK;
     fill_group_request(h, &given, end == ask->param.n, &a);
-    if (h->as.unread && a.ids.n == 0 && group_request_is_settle_verb(verb)) {
+    if (h->as.unread && !a.ids.p && !a.leases.p && group_request_is_settle_verb(verb)) {
         http_reply_problem(
             c, h, 400, "bad_parameter",
             "id is missing, and a body that is not a form is ignored: put id into the URL");

@@ -34,6 +34,7 @@ struct json_take {
     uint64_t                 group; /* the id of the group that gave the messages, or changes */
     struct large_body_insert large;
     struct mono              began;
+    struct group_settlement  settlement;
 };
 
 /* ---- reading the request ---- */
@@ -110,6 +111,9 @@ read_group_request(const struct json_members *m, struct buf *room, struct group_
         return "\"topics\" must be a list of filters";
     if (ids && !read_ids(ids, room, &request->ids))
         return "\"id\" must be the id of a message, or a list of them";
+    const struct json_value *leases = json_given(m, STR("leases"));
+    if (leases && !read_ids(leases, room, &request->leases))
+        return "\"leases\" must be a list of strings, each with an id, a colon and a lease_token";
     return NULL;
 }
 
@@ -393,6 +397,7 @@ json_take_close(struct json_conn *j)
         return;
     blob_drop(j->take->large.body.blob);
     buf_fini(&j->take->text);
+    group_settlement_fini(&j->take->settlement);
     mem_free(j->take);
     j->take = NULL;
 }
@@ -400,10 +405,10 @@ json_take_close(struct json_conn *j)
 /* ---- settling messages ---- */
 
 static void
-render_result(const struct group_result *result, struct str ref, struct buf *out)
+render_settlement(const struct group_settlement *settlement, struct str ref, struct buf *out)
 {
     render(out, STR("{\"type\":\"settled\","));
-    group_request_render_result(result, out);
+    group_settlement_render(settlement, out);
     render_end(out, ref);
 }
 
@@ -412,8 +417,11 @@ on_result_forwarded(struct conn *c, const struct group_answers *answers)
 {
     struct json_conn    *j = conn_state(c);
     struct group_refusal refusal;
-    if (group_request_check_answers(answers, &refusal)) {
-        render_result(answers->result, json_pending_text(j), &j->take->text);
+    enum err             e = group_settlement_merge(&j->take->settlement, answers, &refusal);
+    if (e == ERR_MORE)
+        return;
+    if (e == ERR_OK) {
+        render_settlement(&j->take->settlement, json_pending_text(j), &j->take->text);
     } else {
         json_trace_refusal(c, j->requests, refusal.why);
         render_refusal(&j->take->text, &refusal, json_pending_text(j));
@@ -425,24 +433,27 @@ static enum err
 settle_messages(struct conn *c, struct json_conn *j, const struct group_request *request,
                 struct group *g, const struct json_request *r)
 {
-    struct group_refusal refusal;
-    struct group_result  result;
-    struct buf           line = {0};
-    enum err             e    = ERR_OK;
+    struct group_refusal    refusal;
+    struct group_settlement settlement;
+    struct buf              line = {0};
+    enum err                e    = ERR_OK;
     if (!server_group_has_room(c))
         return ERR_BUSY;
-    if (!group_request_read_result(c, g, r->group_call, request, &result, &refusal))
+    if (!group_request_read_settlement(c, g, r->group_call, request, &settlement, &refusal))
         return send_refusal(c, j, &refusal, r->ref);
-    if (json_pending_count(j) > 0 && !group_holds_result(g, &result)) {
+    if (json_pending_count(j) > 0 && !group_settlement_is_held(g, &settlement)) {
         e = ERR_BUSY; /* the result needs a question, which must be first in the queue */
-    } else if (group_request_settle(c, g, &result)) {
-        render_result(&result, r->ref, &line);
+    } else if (group_settlement_apply(c, g, &settlement)) {
+        render_settlement(&settlement, r->ref, &line);
         e = wait_for_disk(c, j, server_group_write(c, g, j->pending_next), &line, r->ref);
     } else {
-        begin_take(c, j, r->ref)->is_question = true;
-        server_forward_result(c, g, &result, on_result_forwarded);
+        struct json_take *t = begin_take(c, j, r->ref);
+        t->is_question      = true;
+        t->settlement       = settlement;
+        group_settlement_forward(c, g, &t->settlement, on_result_forwarded);
+        return ERR_OK;
     }
-    group_result_fini(&result);
+    group_settlement_fini(&settlement);
     buf_fini(&line);
     return e;
 }

@@ -91,8 +91,6 @@ NOTHING(server_find_workers, UNUSED struct conn *c, UNUSED const struct group *g
         UNUSED group_answered *answered)
 NOTHING(server_spread_change, UNUSED struct conn *c, UNUSED uint64_t group,
         UNUSED const struct mark *record, UNUSED group_answered *answered)
-NOTHING(server_forward_result, UNUSED struct conn *c, UNUSED const struct group *g,
-        UNUSED struct group_result *result, UNUSED group_answered *answered)
 NOTHING(server_group_set_grace, UNUSED struct conn *c, UNUSED uint64_t ms,
         UNUSED struct str own_address)
 
@@ -115,22 +113,26 @@ ALWAYS(bool, group_request_is_change_verb, false, UNUSED struct str verb)
 ALWAYS(enum err, group_request_change, ERR_NOTFOUND, UNUSED struct conn *c, UNUSED struct str verb,
        UNUSED const struct group_request *ask, UNUSED struct buf *out,
        UNUSED struct group_refusal *wrong, UNUSED uint64_t ref)
-ALWAYS(bool, group_request_read_result, (*result = (struct group_result){0}, true),
+ALWAYS(bool, group_request_read_settlement, (*settlement = (struct group_settlement){0}, true),
        UNUSED const struct conn *c, UNUSED const struct group *g, UNUSED struct str verb,
-       UNUSED const struct group_request *ask, struct group_result *result,
+       UNUSED const struct group_request *ask, struct group_settlement *settlement,
        UNUSED struct group_refusal *wrong)
-ALWAYS(bool, group_request_settle, true, UNUSED const struct conn *c, UNUSED struct group *g,
-       UNUSED struct group_result *result)
-ALWAYS(bool, group_request_check_answers, true, UNUSED const struct group_answers *answers,
-       UNUSED struct group_refusal *wrong)
+ALWAYS(bool, group_settlement_is_held, true, UNUSED const struct group *g,
+       UNUSED const struct group_settlement *s)
+ALWAYS(bool, group_settlement_apply, true, UNUSED const struct conn *c, UNUSED struct group *g,
+       UNUSED struct group_settlement *s)
+ALWAYS(enum err, group_settlement_merge, ERR_OK, UNUSED struct group_settlement *s,
+       UNUSED const struct group_answers *answers, UNUSED struct group_refusal *wrong)
+NOTHING(group_settlement_forward, UNUSED struct conn *c, UNUSED const struct group *g,
+        UNUSED struct group_settlement *s, UNUSED group_answered *answered)
+NOTHING(group_settlement_fini, UNUSED struct group_settlement *s)
 NOTHING(group_request_render_group, UNUSED const struct conn *c, UNUSED const struct group *g,
         UNUSED struct buf *out)
 NOTHING(group_request_render_lease, UNUSED const struct conn *c, UNUSED uint64_t group,
         UNUSED struct mark m, UNUSED uint32_t attempt, UNUSED struct buf *out)
 NOTHING(group_request_render_workers, UNUSED const struct group_workers *crew,
         UNUSED struct buf *out)
-NOTHING(group_request_render_result, UNUSED const struct group_result *result,
-        UNUSED struct buf *out)
+NOTHING(group_settlement_render, UNUSED const struct group_settlement *s, UNUSED struct buf *out)
 
 bool
 group_request_read_take(const struct group_request *ask, struct group_take *take,

@@ -310,7 +310,7 @@ const struct api_operation api_operations[] = {
         .summary   = "finish leased messages",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "id,lease_token,attempt",
+        .only      = "id,leases,lease_token,attempt",
         .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
@@ -320,7 +320,7 @@ const struct api_operation api_operations[] = {
         .summary   = "give messages back as a failed attempt",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "id,lease_token,attempt,delay,reason,final",
+        .only      = "id,leases,lease_token,attempt,delay,reason,final",
         .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
@@ -330,7 +330,7 @@ const struct api_operation api_operations[] = {
         .summary   = "give messages back without using up an attempt",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "id,lease_token,attempt,delay",
+        .only      = "id,leases,lease_token,attempt,delay",
         .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {
@@ -340,7 +340,7 @@ const struct api_operation api_operations[] = {
         .summary   = "extend the leases of messages",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "id,lease_token,attempt,lease",
+        .only      = "id,leases,lease_token,attempt,lease",
         .answers   = JSON_ANSWER("the number of messages", "Settled"),
     },
     {

@@ -363,6 +363,7 @@ static const struct api_field taken[] = {
 static const struct api_field settled[] = {
     {"settled", "integer", ""},
     {"already_done", "integer", ""},
+    {"results?", "string[]", "with leases: settled, already_done or an error's code for each"},
     {0},
 };
 
