@@ -3,6 +3,7 @@
 #include "cli/cli.h"
 #include "cli/layers.h"
 #include "cli/data/data_file.h"
+#include "cli/throwaway.h"
 #include "io/loop_exit.h"
 #include "server/config/config_parts.h"
 #include "server/server.h"
@@ -127,7 +128,8 @@ serve(struct config *config, struct buf *problem)
         tracef(TRACE_ERROR, "%.*s", STR_ARG(buf_str(problem))); /* the file gets the reason, too */
         return EXIT_ERROR;
     }
-    warn_of_strangers();
+    if (!config->is_temporary)
+        warn_of_strangers();
     warn_of_unused_data(config);
     server_listening(s, &at);
     endpoint_text(&at, text);
@@ -136,6 +138,7 @@ serve(struct config *config, struct buf *problem)
     else
         fprintf(stderr, "hearsay: listening on %s (data in %s)\n", text, server_data_dir(s));
     server_log_other_ports(s);
+    throwaway_announce(config);
     server_run(s);
     int code = server_failed(s) ? EXIT_ERROR : EXIT_OK;
     server_guard_exit(s);
@@ -181,16 +184,20 @@ act(enum config_do what, struct config *config, struct buf *problem)
 int
 cli_broker(int argc, char **argv)
 {
-    struct config config;
-    struct buf    problem;
+    struct config    config;
+    struct buf       problem;
+    struct throwaway throwaway = {0};
     if (broker_manual_print(argc, argv))
         return cli_finish("broker");
     buf_init(&problem, 0);
     enum config_do what = config_load(&config, argc, argv, getenv, &problem);
-    config.version      = HEARSAY_VERSION;
-    config.parts        = &program_parts;
-    int code            = act(what, &config, &problem);
+    if (what == CONFIG_RUN || what == CONFIG_CHECK)
+        what = throwaway_prepare(&throwaway, what, &config, &problem);
+    config.version = HEARSAY_VERSION;
+    config.parts   = &program_parts;
+    int code       = act(what, &config, &problem);
     config_free(&config);
+    throwaway_fini(&throwaway);
     buf_fini(&problem);
     loop_exit_if_resolving(code);
     return code;

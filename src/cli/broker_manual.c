@@ -12,6 +12,11 @@
 
 static const struct option_row extra_rows[] = {
     {"check-config", OPTION_FLAG, NULL, "", "check the options and the peers file, then exit"},
+    {"free-port", OPTION_FLAG, NULL, "",
+     "listen on a free port, and print its number on standard output"},
+    {"temporary", OPTION_FLAG, NULL, "",
+     "for tests: keep the data in a temporary folder, and stop when the pipe at standard input "
+     "ends"},
     {"version", OPTION_FLAG, NULL, "", "print the version"},
 };
 enum { EXTRA_ROWS = sizeof extra_rows / sizeof *extra_rows };

@@ -146,7 +146,16 @@ on_pause_over(void *ctx)
 }
 
 static int
-open_socket(const struct endpoint *at, bool all, bool may_be_absent)
+close_failed_socket(int fd)
+{
+    int error = errno;
+    close(fd);
+    errno = error;
+    return -1;
+}
+
+static int
+bind_socket(const struct endpoint *at, bool all, bool may_be_absent)
 {
     struct sockaddr_storage sa;
     struct endpoint         any = {.family = all ? 6 : at->family, .port = at->port};
@@ -167,12 +176,35 @@ open_socket(const struct endpoint *at, bool all, bool may_be_absent)
     if (any.family == 6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, all ? &zero : &one, sizeof one);
     socklen_t bytes = endpoint_to_sockaddr(&any, &sa);
-    if (bind(fd, (struct sockaddr *)&sa, bytes) < 0 || listen(fd, BACKLOG) < 0) {
-        int error = errno;
-        close(fd);
-        errno = error;
-        return -1;
-    }
+    return bind(fd, (struct sockaddr *)&sa, bytes) < 0 ? close_failed_socket(fd) : fd;
+}
+
+static int
+open_socket(const struct endpoint *at, bool all, bool may_be_absent)
+{
+    int fd = bind_socket(at, all, may_be_absent);
+    return fd >= 0 && listen(fd, BACKLOG) < 0 ? close_failed_socket(fd) : fd;
+}
+
+static void
+find_bound_address(int fd, struct endpoint *e)
+{
+    struct sockaddr_storage sa    = {0};
+    socklen_t               bytes = sizeof sa;
+    *e                            = (struct endpoint){0};
+    if (getsockname(fd, (struct sockaddr *)&sa, &bytes) == 0)
+        endpoint_from_sockaddr(&sa, e);
+}
+
+/* Sockets with SO_REUSEADDR may share a port, as long as only one of them listens. */
+int
+listener_reserve_port(uint16_t *port)
+{
+    struct endpoint at = {0};
+    int             fd = bind_socket(&at, true, false);
+    if (fd >= 0)
+        find_bound_address(fd, &at);
+    *port = at.port;
     return fd;
 }
 
@@ -244,11 +276,7 @@ listener_close(struct listener *ln)
 void
 listener_at(const struct listener *ln, struct endpoint *e)
 {
-    struct sockaddr_storage sa    = {0};
-    socklen_t               bytes = sizeof sa;
-    *e                            = (struct endpoint){0};
-    if (getsockname(ln->fd, (struct sockaddr *)&sa, &bytes) == 0)
-        endpoint_from_sockaddr(&sa, e);
+    find_bound_address(ln->fd, e);
 }
 
 struct listener_counts

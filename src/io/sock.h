@@ -214,4 +214,9 @@ void                   listener_close(struct listener *ln);
 void                   listener_at(const struct listener *ln, struct endpoint *e);
 struct listener_counts listener_counts(const struct listener *ln);
 
+/* Finds a port that is free at all addresses, and keeps the system from giving it to another
+ * program until the returned descriptor is closed.  listener_open() can use the port meanwhile.
+ * Returns -1 and sets errno if there is none. */
+int listener_reserve_port(uint16_t *port);
+
 #endif

@@ -35,8 +35,9 @@ static void __attribute__((format(printf, 2, 3))) say(struct buf *problem, const
 static const char *
 guess(const char *name, const char *before, bool is_flag, char *to, size_t bytes)
 {
-    enum { ALONE = 3 };
-    const char *all[ALONE + CONFIG_ROWS] = {"check-config", "help", "version"};
+    enum { ALONE = 5 };
+    const char *all[ALONE + CONFIG_ROWS] = {"check-config", "free-port", "temporary", "help",
+                                            "version"};
     for (unsigned i = 0; i < CONFIG_ROWS; i++)
         all[ALONE + i] = row[i].name;
     unsigned    first = is_flag ? 0 : ALONE;
@@ -429,9 +430,21 @@ read_flag(int argc, char *const *argv, int *at, const struct config_row **r, con
     return *text;
 }
 
+/* Returns true for a flag that sets no option and takes no value. */
+static bool
+take_lone_flag(struct config *c, const char *word)
+{
+    bool *flag = strcmp(word, "--free-port") == 0   ? &c->wants_free_port
+                 : strcmp(word, "--temporary") == 0 ? &c->is_temporary
+                                                    : NULL;
+    if (flag)
+        *flag = true;
+    return flag || strcmp(word, "--check-config") == 0;
+}
+
 /* What is asked for, and which options are given. */
 static enum config_do
-read_flags(struct sources *all, int argc, char *const *argv, struct buf *problem)
+read_flags(struct config *c, struct sources *all, int argc, char *const *argv, struct buf *problem)
 {
     enum config_do what = CONFIG_RUN;
     for (int at = 1; at < argc; at++) {
@@ -442,10 +455,10 @@ read_flags(struct sources *all, int argc, char *const *argv, struct buf *problem
             return CONFIG_HELP;
         if (strcmp(argv[at], "--version") == 0)
             return CONFIG_VERSION;
-        if (strcmp(argv[at], "--check-config") == 0) {
+        if (strcmp(argv[at], "--check-config") == 0)
             what = CONFIG_CHECK;
+        if (take_lone_flag(c, argv[at]))
             continue;
-        }
         if (!read_flag(argc, argv, &at, &r, &text, problem))
             return CONFIG_USAGE;
         all->highest[r - row]   = CONFIG_BY_FLAG;
@@ -462,8 +475,7 @@ load_flags(struct config *c, const struct sources *all, bool only_config, struct
         const struct config_row *r;
         const char              *text;
         int                      first = at;
-        if (strcmp(c->argv[at], "--check-config") == 0 ||
-            !read_flag(c->argc, c->argv, &at, &r, &text, problem))
+        if (take_lone_flag(c, c->argv[at]) || !read_flag(c->argc, c->argv, &at, &r, &text, problem))
             continue;
         if ((strcmp(r->name, "config") == 0) != only_config ||
             (r->kind != LIST && all->last_flag[r - row] != first))
@@ -491,9 +503,11 @@ config_load(struct config *c, int argc, char *const *argv, char *(*env)(const ch
         CHECK(!config_value_set(c, &row[i], false, row[i].fallback, &why));
         all.highest[i] = CONFIG_BY_FILE;
     }
-    enum config_do what = read_flags(&all, argc, argv, problem);
+    enum config_do what = read_flags(c, &all, argc, argv, problem);
     if (what != CONFIG_RUN && what != CONFIG_CHECK)
         return what;
+    if (c->is_temporary) /* the variables may describe the user's real broker */
+        env = c->env = config_getenv_home_only;
     for (unsigned i = 0; i < CONFIG_ROWS; i++)
         if (all.highest[i] == CONFIG_BY_FILE && read_env(env, &row[i], name))
             all.highest[i] = CONFIG_BY_ENVIRONMENT;

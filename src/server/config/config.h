@@ -64,12 +64,13 @@ struct config {
     } given;
     /* `data` and `cluster` with the quotes or the comment that were left out of them, or NULL: a
      * folder or a log may have that name. */
-    char                      *literal_data, *literal_cluster;
-    struct config_topics       topics;    /* of the file alone */
-    struct config_users        users;     /* likewise */
-    struct config_sections     sections;  /* likewise */
-    char                      *file_text; /* the file as it was read, or NULL if none is named */
-    const char                *version;
+    char                  *literal_data, *literal_cluster;
+    struct config_topics   topics;    /* of the file alone */
+    struct config_users    users;     /* likewise */
+    struct config_sections sections;  /* likewise */
+    char                  *file_text; /* the file as it was read, or NULL if none is named */
+    bool        wants_free_port, is_temporary; /* flags that set no option; see cli/throwaway.h */
+    const char *version;
     const struct broker_parts *parts; /* set by the program, like `version`; NULL: none */
     int                        argc;  /* where it is from, to be read again; borrowed */
     char *const               *argv;

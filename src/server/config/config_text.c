@@ -28,6 +28,11 @@ config_help(struct buf *out)
                                         : buf_add(out, STR("\n")));
     }
     help_line(out, "check-config", "", "check the options and the peers file, then exit\n");
+    help_line(out, "free-port", "",
+              "listen on a free port, and print its number on standard output\n");
+    help_line(out, "temporary", "",
+              "for tests: keep the data in a temporary folder, and stop when the pipe at standard "
+              "input ends\n");
     help_line(out, "help, --version", "", "print this text; print the version\n");
     SURE(buf_add(
         out,
