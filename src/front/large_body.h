@@ -12,6 +12,13 @@
 
 struct conn;
 
+/* Says what each piece of a body is wrapped in. */
+enum piece_framing {
+    PIECES_PLAIN,
+    PIECES_IN_CHUNKS, /* of HTTP/1.1 */
+    PIECES_IN_FRAMES, /* the middle frames of a WebSocket's text message */
+};
+
 /* A body, and the way to encode it. */
 struct large_body {
     struct str bytes;
@@ -19,8 +26,8 @@ struct large_body {
     /* If NULL, the bytes are sent as they are.  Otherwise they are sent as a JSON member with this
      * name, preceded by a comma.  Valid UTF-8 becomes an escaped string; other bytes become base64,
      * and "_base64" is appended to the name.  The name is not copied, so use a string literal. */
-    const char *name;
-    bool        is_chunked; /* wrap each piece in a chunk of HTTP/1.1 */
+    const char        *name;
+    enum piece_framing framing;
     /* The id of the message, or stream 0 if it has none.  Bodies with the same mark must have the
      * same bytes, because the server keeps only one of them in memory. */
     struct mark mark;

@@ -3,6 +3,7 @@
 #include "codec/cursor.h"
 #include "codec/http_write.h"
 #include "front/render.h"
+#include "front/websocket.h"
 
 /* Estimates of the encoded size: the fixed text around a message, and one mark of its cursor. */
 enum { FRAME_BYTES = 200, MARK_BYTES = 20 };
@@ -40,7 +41,10 @@ output_format_encode(struct buf *out, const struct output_message *f, struct buf
     } else {
         buf_reset(line);
         render_line(line, f->format == OUTPUT_SSE_CHUNKED, f->entry, buf_str(cursor));
-        CHECK(http_chunk_write(out, buf_str(line)) == ERR_OK);
+        if (f->format == OUTPUT_NDJSON_FRAMED)
+            websocket_write_text(out, WEBSOCKET_TEXT_WHOLE, buf_str(line));
+        else
+            CHECK(http_chunk_write(out, buf_str(line)) == ERR_OK);
     }
 }
 

@@ -25,6 +25,7 @@ enum output_format {
     OUTPUT_SSE_CHUNKED,
     OUTPUT_NDJSON,
     OUTPUT_NDJSON_CHUNKED,
+    OUTPUT_NDJSON_FRAMED, /* each line is a text frame of a WebSocket */
     /* A message in the answer to a long poll, with a leading comma and without a cursor.  The HTTP
      * front writes the first message, which has no comma, with render_message() (render.h). */
     OUTPUT_PAGE,

@@ -5,6 +5,7 @@
 #include "codec/base64.h"
 #include "codec/http_write.h"
 #include "codec/json_write.h"
+#include "front/websocket.h"
 
 void
 pieces_init(struct pieces *p, const struct large_body *body)
@@ -50,10 +51,13 @@ scan_for_utf8(struct pieces *p)
 static struct str
 frame_piece(struct pieces *p, struct str piece)
 {
-    if (!p->body.is_chunked)
+    if (p->body.framing == PIECES_PLAIN)
         return piece;
     buf_reset(&p->chunk);
-    CHECK(http_chunk_write(&p->chunk, piece) == ERR_OK);
+    if (p->body.framing == PIECES_IN_FRAMES)
+        websocket_write_text(&p->chunk, WEBSOCKET_TEXT_MIDDLE, piece);
+    else
+        CHECK(http_chunk_write(&p->chunk, piece) == ERR_OK);
     return buf_str(&p->chunk);
 }
 

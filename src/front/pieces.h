@@ -30,7 +30,7 @@ struct pieces {
     size_t     at;
     size_t     piece_bytes; /* a multiple of 3 up to PIECE_BYTES; the caller may change it */
     bool       is_text;     /* the body is valid UTF-8 so far; false before any scan */
-    struct buf text, chunk; /* hold the current piece as JSON, and as an HTTP chunk */
+    struct buf text, chunk; /* hold the current piece as JSON, and with its framing */
 };
 
 /* Starts the iterator at the beginning of the body.  *p need not be zeroed.  The function copies
@@ -42,7 +42,7 @@ void pieces_init(struct pieces *p, const struct large_body *body);
  * be called in any state. */
 void pieces_fini(struct pieces *p);
 
-/* Produces the next piece of output, as a chunk of HTTP/1.1 if body.is_chunked is set.  For a JSON
+/* Produces the next piece of output, wrapped as body.framing says.  For a JSON
  * member, the pieces include its comma, name and quotes.  They never include the last, empty chunk
  * of a response.  A piece can be longer than PIECE_BYTES: base64 adds a third, JSON escapes take up
  * to six bytes for each byte of the body, and a chunk adds its framing.  Only OK changes *piece.

@@ -20,7 +20,8 @@ tell(struct buf *out, struct str bytes, const char *name, bool is_chunked)
     size_t        count  = 0;
     void         *memory = blob_new(bytes.n);
     memcpy(memory, bytes.p, bytes.n);
-    pieces_init(&p, &(struct large_body){{memory, bytes.n}, memory, name, is_chunked, {0, 0}});
+    enum piece_framing framing = is_chunked ? PIECES_IN_CHUNKS : PIECES_PLAIN;
+    pieces_init(&p, &(struct large_body){{memory, bytes.n}, memory, name, framing, {0, 0}});
     blob_drop(memory);
     assert_int_equal(pieces_left(&p), bytes.n);
     for (enum err e; (e = pieces_next(&p, &piece)) != ERR_STALE;)

@@ -12,15 +12,16 @@ struct websocket {
     struct str              in;            /* the unread input of the current call */
     struct buf             *payload, *out; /* the output buffers of the current call */
     bool                    is_control;    /* the current frame is a control frame */
-    bool                    is_text;       /* a text frame came; all later data is ignored */
-    bool                    is_in_message; /* the last frame of a message has not begun yet */
+    bool                    carries_lines;
+    bool has_wrong_type; /* a frame of the other type came; all later data is ignored */
+    bool is_in_message;  /* the last frame of a message has not begun yet */
     /* The number of bytes passed to wslay, and the total size of all frames that have begun. */
     uint64_t taken_bytes, frames_bytes;
     uint64_t (*random)(void); /* only for a client */
     struct buf last_frames;   /* see websocket_postpone_end() */
 };
 
-enum { SHORT_MAX = 125, MASK_BYTES = 4 };
+enum { SHORT_MAX = 125, MASK_BYTES = 4, HEAD_BYTES_MAX = 10 };
 
 /* The size of a frame's extended length field.  wslay accepts only the shortest form. */
 static size_t
@@ -78,9 +79,10 @@ on_frame(wslay_event_context_ptr frames, const struct wslay_event_on_frame_recv_
     w->frames_bytes += client_frame_bytes(frame->payload_length);
     if (!w->is_control)
         w->is_in_message = !frame->fin;
-    if (frame->opcode != WSLAY_TEXT_FRAME || w->is_text)
+    if (frame->opcode != (w->carries_lines ? WSLAY_BINARY_FRAME : WSLAY_TEXT_FRAME) ||
+        w->has_wrong_type)
         return;
-    w->is_text = true;
+    w->has_wrong_type = true;
     wslay_event_queue_close(frames, WSLAY_CODE_UNSUPPORTED_DATA, NULL, 0);
 }
 
@@ -90,8 +92,18 @@ on_payload(wslay_event_context_ptr frames, const struct wslay_event_on_frame_rec
 {
     struct websocket *w = websocket;
     (void)frames;
-    if (!w->is_control && !w->is_text)
+    if (!w->is_control && !w->has_wrong_type)
         CHECK(buf_add(w->payload, (struct str){chunk->data, chunk->data_length}) == ERR_OK);
+}
+
+static void
+on_message_end(wslay_event_context_ptr frames, const struct wslay_event_on_msg_recv_arg *message,
+               void *websocket)
+{
+    struct websocket *w = websocket;
+    (void)frames;
+    if (w->carries_lines && message->opcode == WSLAY_TEXT_FRAME && !w->has_wrong_type)
+        CHECK(buf_add(w->payload, STR("\n")) == ERR_OK);
 }
 
 static int
@@ -108,6 +120,7 @@ static const struct wslay_event_callbacks callbacks = {
     .genmask_callback             = supply_mask,
     .on_frame_recv_start_callback = on_frame,
     .on_frame_recv_chunk_callback = on_payload,
+    .on_msg_recv_callback         = on_message_end,
 };
 
 /* ---- the interface ---- */
@@ -118,6 +131,14 @@ websocket_new(void)
     struct websocket *w = mem_new(sizeof *w);
     CHECK(wslay_event_context_server_init(&w->frames, &callbacks, w) == 0);
     wslay_event_config_set_no_buffering(w->frames, 1);
+    return w;
+}
+
+struct websocket *
+websocket_new_for_lines(void)
+{
+    struct websocket *w = websocket_new();
+    w->carries_lines    = true;
     return w;
 }
 
@@ -160,7 +181,7 @@ websocket_receive(struct websocket *w, struct str in, struct buf *payload, struc
     bool works = wslay_event_recv(w->frames) == 0;
     /* Also sends the close frame after an error. */
     works = wslay_event_send(w->frames) == 0 && works;
-    return works && !w->is_text && wslay_event_want_read(w->frames) ? ERR_OK : ERR_REFUSED;
+    return works && !w->has_wrong_type && wslay_event_want_read(w->frames) ? ERR_OK : ERR_REFUSED;
 }
 
 bool
@@ -234,18 +255,34 @@ websocket_frame(struct buf *out, size_t at)
     websocket_frame_before(out, at, 0);
 }
 
+/* Returns the size of the header. */
+static size_t
+encode_head(uint8_t head[HEAD_BYTES_MAX], uint8_t first, size_t payload_bytes)
+{
+    enum { TWO_BYTES = 126, EIGHT_BYTES = 127 };
+    size_t length_bytes = length_bytes_of(payload_bytes);
+    head[0]             = first;
+    head[1]             = length_bytes == 0   ? (uint8_t)payload_bytes
+                          : length_bytes == 2 ? TWO_BYTES
+                                              : EIGHT_BYTES;
+    be_put(head + 2, payload_bytes, length_bytes);
+    return 2 + length_bytes;
+}
+
+void
+websocket_write_text(struct buf *out, enum websocket_text_part part, struct str text)
+{
+    uint8_t head[HEAD_BYTES_MAX];
+    buf_append(out, (struct str){head, encode_head(head, (uint8_t)part, text.n)});
+    buf_append(out, text);
+}
+
 void
 websocket_frame_before(struct buf *out, size_t at, size_t more)
 {
-    enum { HEAD_MAX = 10, TWO_BYTES = 126, EIGHT_BYTES = 127, BINARY_LAST = 0x82 };
-    size_t   here = out->n - at, n = here + more;
-    size_t   length_bytes   = length_bytes_of(n);
-    uint8_t  head[HEAD_MAX] = {BINARY_LAST, n <= SHORT_MAX      ? (uint8_t)n
-                                            : length_bytes == 2 ? TWO_BYTES
-                                                                : EIGHT_BYTES};
-    uint8_t *room;
-    be_put(head + 2, n, length_bytes);
-    size_t head_bytes = 2 + length_bytes;
+    enum { BINARY_LAST = 0x82 };
+    uint8_t head[HEAD_BYTES_MAX], *room;
+    size_t  here = out->n - at, head_bytes = encode_head(head, BINARY_LAST, here + more);
     CHECK(buf_room(out, head_bytes, &room) == ERR_OK);
     buf_grew(out, head_bytes);
     uint8_t *begin = out->p + out->start + at;

@@ -6,6 +6,9 @@
  * in frames.  It also answers pings and the closing handshake.  A text frame ends the connection
  * (MQTT-6.0.0-1).
  *
+ * A WebSocket for lines is the opposite: it takes text frames and refuses binary ones, and its
+ * stream has a newline after each message.
+ *
  * The module only works on buffers and does no I/O.  The library wslay parses the frames.
  *
  * The buffers that the functions append to must have no size limit. */
@@ -21,6 +24,9 @@ struct websocket;
  * and the caller frees the state with websocket_free(). */
 struct websocket *websocket_new(void);
 
+/* The same for a WebSocket that carries lines of text. */
+struct websocket *websocket_new_for_lines(void);
+
 /* The same for the client's side, which a bridge has.  A client masks its frames with numbers from
  * random(), so it writes them with websocket_send(). */
 struct websocket *websocket_new_client(uint64_t (*random)(void));
@@ -32,7 +38,7 @@ void websocket_send(struct websocket *w, struct str payload, struct buf *out);
 void websocket_free(struct websocket *w);
 
 /* Consumes all of `in`, which may begin and end in the middle of a frame.  Appends the data of
- * binary frames to `payload`.  Appends the frames that must be sent in reply, such as a pong, to
+ * its frames to `payload`.  Appends the frames that must be sent in reply, such as a pong, to
  * `out`.
  *
  * Returns OK, or REFUSED if the client has closed the WebSocket or broken a rule.  After REFUSED,
@@ -69,6 +75,18 @@ void websocket_frame(struct buf *out, size_t at);
 /* Like websocket_frame(), but the frame also includes `more` further bytes, which are not in `out`.
  * The caller must send exactly that many payload bytes next, before any other frame. */
 void websocket_frame_before(struct buf *out, size_t at, size_t more);
+
+/* A message of text is one frame, or a first one, any number of middle ones, and a last one.  The
+ * values are the first byte of such a frame. */
+enum websocket_text_part {
+    WEBSOCKET_TEXT_WHOLE  = 0x81,
+    WEBSOCKET_TEXT_FIRST  = 0x01,
+    WEBSOCKET_TEXT_MIDDLE = 0x00,
+    WEBSOCKET_TEXT_LAST   = 0x80,
+};
+
+/* Appends `text` to `out` as a frame from the server.  The whole message must be valid UTF-8. */
+void websocket_write_text(struct buf *out, enum websocket_text_part part, struct str text);
 
 /* Appends a close frame with the code for a normal closure to `out`, unless this module has
  * produced a close frame already.  The caller then sends `out` and ends the connection; it need not

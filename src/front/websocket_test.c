@@ -65,6 +65,27 @@ payloads_make_a_stream_however_they_are_cut(void **state)
     }
 }
 
+/* Broken if a line ended at a fragment or a ping, or if a binary frame counted as a line. */
+static void
+text_messages_become_lines_however_they_are_cut(void **state)
+{
+    struct fixture  *f   = *state;
+    const struct str all = STR("\x01\x82" MASK "ab"
+                               "\x89\x81" MASK "p"
+                               "\x80\x81" MASK "c"
+                               "\x81\x81" MASK "d");
+    websocket_free(f->w);
+    f->w = websocket_new_for_lines();
+    for (size_t cut = 0; cut <= all.n; cut++) {
+        buf_reset(&f->payload);
+        assert_int_equal(websocket_receive(f->w, str_cut(all, 0, cut), &f->payload, &f->out), ERR_OK);
+        assert_int_equal(websocket_receive(f->w, str_cut(all, cut, all.n), &f->payload, &f->out), ERR_OK);
+        assert_bytes(&f->payload, STR("abc\nd\n"));
+    }
+    assert_int_equal(websocket_receive(f->w, STR("\x82\x81" MASK "e"), &f->payload, &f->out), ERR_REFUSED);
+    assert_bytes(&f->payload, STR("abc\nd\n"));
+}
+
 static void
 add_random_frame(struct buf *to, struct prng *r, bool *is_in_message)
 {
@@ -241,6 +262,7 @@ main(void)
 #define WITH(test) cmocka_unit_test_setup_teardown(test, open_fixture, close_fixture)
     const struct CMUnitTest tests[] = {
         WITH(payloads_make_a_stream_however_they_are_cut),
+        WITH(text_messages_become_lines_however_they_are_cut),
         WITH(frames_may_be_opened_elsewhere),
         WITH(broken_frames_are_not_opened_elsewhere),
         WITH(masks_are_taken_off),

@@ -7,6 +7,7 @@
 #include "front/http/http_preparse.h"
 #include "front/http/http_poll.h"
 #include "front/http/http_refusal.h"
+#include "front/http/http_socket.h"
 #include "front/access.h"
 #include "front/lifecycle.h"
 #include "front/refusal.h"
@@ -58,8 +59,8 @@ http_call_end(struct http_conn *h)
     h->call_state = NULL;
 }
 
-static enum err
-start_call(struct conn *c, struct http_conn *h, http_handler *handler, struct http_ask *ask)
+enum err
+http_call_start(struct conn *c, struct http_conn *h, http_handler *handler, struct http_ask *ask)
 {
     struct arena arena = {0};
     ask->arena         = &arena;
@@ -118,7 +119,7 @@ dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
     h->as      = ask->as;
     h->busy    = true;
     if (fine && to)
-        return start_call(c, h, to->handler, ask);
+        return http_call_start(c, h, to->handler, ask);
     if (fine)
         http_route_none(c, h, ask);
     else if (problem.status == 421 && to && to->handler == http_root &&
@@ -524,6 +525,8 @@ front_bytes(struct conn *c, struct str s)
     struct http_conn *h      = conn_state(c);
     bool              parked = h->paused || h->busy;
     size_t            taken  = 0;
+    if (h->socket)
+        return http_socket_receive(c, h, s);
     if (h->lost || h->last)
         return ERR_OK;
     if (h->in.n == 0 && !parked) {
@@ -546,7 +549,7 @@ static size_t
 front_kept(const struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    return h->in.n + h->body.n + http_lines_kept(h) +
+    return h->in.n + h->body.n + http_lines_kept(h) + http_socket_kept(h) +
            (h->call && h->call->kept ? h->call->kept(h) : 0);
 }
 
@@ -559,6 +562,8 @@ front_resume(struct conn *c)
         http_lines_resume(c, h);
     if (h->call && h->call->resume)
         h->call->resume(c, h);
+    if (h->socket)
+        return http_socket_receive(c, h, STR(""));
     if (h->after == HTTP_AFTER_WAITING || h->busy)
         return ERR_OK;
     if (h->paused) {
@@ -574,7 +579,7 @@ static void
 front_end(struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    if (h->call && h->call->ends_with_input)
+    if (h->socket || (h->call && h->call->ends_with_input))
         conn_finish(c);
     else
         finish_if_done(c, h);
@@ -766,11 +771,13 @@ static void
 front_finishing(struct conn *c)
 {
     struct http_conn *h = conn_state(c);
-    if (!h || !h->is_reading_range || server_stop_phase(conn_server(c)) != STOP_GOODBYE)
-        return;
-    h->is_reading_range = false;
-    h->as.keep_alive    = false;
-    http_reply_problem(c, h, 503, "stopping", "this broker is stopping: use another one");
+    if (h && h->is_reading_range && server_stop_phase(conn_server(c)) == STOP_GOODBYE) {
+        h->is_reading_range = false;
+        h->as.keep_alive    = false;
+        http_reply_problem(c, h, 503, "stopping", "this broker is stopping: use another one");
+    } else if (h && h->socket) {
+        http_socket_end(c, h);
+    }
 }
 
 static void
@@ -780,6 +787,7 @@ front_close(struct conn *c)
     http_publish_close(h);
     http_call_end(h);
     http_lines_close(h);
+    http_socket_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);
     buf_fini(&h->body);

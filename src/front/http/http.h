@@ -120,6 +120,7 @@ struct http_conn {
     uint64_t             due_first, due_next;
     struct http_poll    *poll;         /* NULL: none */
     uint64_t             parked;       /* the subscription of the poll before; 0: none */
+    struct http_socket  *socket;       /* NULL unless the connection has become a WebSocket */
     struct http_lines   *lines;        /* LINES */
     struct http_topics  *topics;       /* a list of them that is on its way; NULL: none */
     struct http_group   *group;        /* a call of a work group; NULL: none (http_groups.c) */
@@ -149,6 +150,9 @@ struct http_conn {
 /* OK: answered, or an answer will come by http_reply().  BUSY: again later. */
 typedef enum err http_handler(struct conn *c, struct http_conn *h, const struct http_ask *ask);
 
+/* Runs the handler of a solo call, and lends it ask->arena. */
+enum err http_call_start(struct conn *c, struct http_conn *h, http_handler *handler,
+                         struct http_ask *ask);
 /* Frees the state of the running call, if there is one, without an answer. */
 void http_call_end(struct http_conn *h);
 /* Closes the connection.  It serves as ousted() for a call that cannot answer early. */
@@ -190,6 +194,8 @@ const struct http_route *http_route_find(const struct conn *c, const struct http
                                          struct str *param);
 /* Returns true if the request asks for a WebSocket with a subprotocol of MQTT. */
 bool http_asks_for_mqtt(const struct http_request *r);
+/* Returns true if it asks for one with the subprotocol of http_socket.h. */
+bool http_asks_for_stream(const struct http_request *r);
 /* Answer what names no call: OPTIONS, a preflight, 405 or 404. */
 void http_route_none(struct conn *c, struct http_conn *h, const struct http_ask *ask);
 

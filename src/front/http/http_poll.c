@@ -724,7 +724,7 @@ http_poll_doubted(struct conn *c, struct http_conn *h)
     const struct http_poll *p = h->poll;
     if (p && p->kind != HTTP_POLL_ONCE && !p->uncovered && !p->settled)
         http_stream_ping(c, h);
-    else if ((p || h->group || conn_has_ended(c)) && !h->lines && !h->topics)
+    else if ((p || h->group || conn_has_ended(c)) && !h->lines && !h->topics && !h->socket)
         conn_send_ahead(c, STR("HTTP/1.1 "));
 }
 

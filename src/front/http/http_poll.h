@@ -96,10 +96,13 @@ bool http_poll_cursor(struct conn *c, struct http_conn *h, struct str *cursor);
  * POST /topics or a topic list. */
 void http_poll_doubted(struct conn *c, struct http_conn *h);
 
-/* ---- streams: except for the first three functions, h->poll must be a stream ---- */
+/* ---- streams: except for the first four functions, h->poll must be a stream ---- */
 
 /* Returns the static Content-Type for a stream.  `kind` is HTTP_POLL_SSE or HTTP_POLL_NDJSON. */
 struct str http_stream_type(enum http_poll_kind kind);
+
+/* Returns the wrapping of the current response, if that has no length. */
+enum piece_framing http_stream_framing(const struct http_conn *h);
 
 /* These two write a text or a message to a response that has begun.  `cursor` may be empty. */
 void http_stream_write(struct conn *c, const struct http_conn *h, struct str text);

@@ -26,7 +26,7 @@ struct parser
 http_parser(const struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    if (h->in.n > 0)
+    if (h->in.n > 0 || h->socket)
         return (struct parser){0};
     return (struct parser){.parse = h->stage == HTTP_HEAD       ? parse_heads
                                     : http_lines_are_objects(h) ? line_simple_parse

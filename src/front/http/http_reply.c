@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
+#include "front/http/http_socket.h"
 #include "front/http/page_draft.h"
 #include "front/refusal.h"
 #include "front/render.h"
@@ -61,7 +62,7 @@ write_long(struct conn *c, struct http_answer *a, const struct http_said *said)
                                                       : FRAMING_UNTIL_CLOSE;
     struct str start         = said->start ? parcel_bytes(said->start) : STR("");
     a->content_length        = start.n + said->body.n + longer.bytes.n;
-    longer.is_chunked        = a->framing == FRAMING_CHUNKED;
+    longer.framing           = a->framing == FRAMING_CHUNKED ? PIECES_IN_CHUNKS : PIECES_PLAIN;
     CHECK(http_head_write(conn_out(c), a) == ERR_OK);
     if (a->head)
         return;
@@ -69,7 +70,7 @@ write_long(struct conn *c, struct http_answer *a, const struct http_said *said)
     write_part(c, a, str_cut(said->body, 0, said->longer.at));
     conn_write_large(c, &longer);
     write_part(c, a, str_cut(said->body, said->longer.at, said->body.n));
-    if (longer.is_chunked)
+    if (a->framing == FRAMING_CHUNKED)
         CHECK(http_chunk_end(conn_out(c)) == ERR_OK);
 }
 
@@ -148,8 +149,11 @@ void
 http_write_stream_head_with(struct conn *c, const struct http_reply_as *as, struct str type,
                             const struct http_header *extra, uint32_t extra_count)
 {
-    struct http_header header[COMMON_MAX + HTTP_EXTRA_MAX];
-    char               date[HTTP_DATE_BYTES];
+    struct http_header      header[COMMON_MAX + HTTP_EXTRA_MAX];
+    char                    date[HTTP_DATE_BYTES];
+    const struct http_conn *h = conn_state(c);
+    if (h->socket)
+        return;
     http_date(server_wall(conn_server(c)), date);
     struct http_answer a = {
         .status        = 200,
@@ -244,9 +248,10 @@ end_solo(struct conn *c, struct http_conn *h)
 void
 http_stream_end(struct conn *c, struct http_conn *h)
 {
-    if (h->as.version_minor > 0)
+    bool is_chunked = h->as.version_minor > 0 && !h->socket;
+    if (is_chunked)
         CHECK(http_chunk_end(conn_out(c)) == ERR_OK);
-    if (h->as.version_minor == 0 || !h->as.keep_alive)
+    if (!is_chunked || !h->as.keep_alive)
         conn_finish(c);
     end_solo(c, h);
 }
@@ -254,7 +259,10 @@ http_stream_end(struct conn *c, struct http_conn *h)
 void
 http_reply(struct conn *c, struct http_conn *h, const struct http_said *said)
 {
-    http_write(c, &h->as, said);
+    if (h->socket)
+        http_socket_refuse(c, said->body);
+    else
+        http_write(c, &h->as, said);
     end_solo(c, h);
 }
 

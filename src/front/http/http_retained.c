@@ -114,6 +114,9 @@ http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         p = (struct http_problem){400, "bad_parameter", WRONG_FROM};
     if (p.status == 0 && from.n > 0 && a.value[WATCH].number)
         p = (struct http_problem){400, "bad_parameter", "a watch has no pages: leave out from"};
+    if (p.status == 0 && h->socket && !a.value[WATCH].number)
+        p = (struct http_problem){400, "bad_parameter",
+                                  "a WebSocket carries only endless answers: add watch=1"};
     if (p.status) {
         http_reply_problem(c, h, p.status, p.code, p.detail);
         return ERR_OK;

@@ -76,8 +76,12 @@ http_route_find(const struct conn *c, const struct http_request *r, struct str *
 {
     const struct http_route *found =
         find_route(c, r->method == METHOD_HEAD ? METHOD_GET : r->method, r->path, param);
-    bool is_mqtt = r->method == METHOD_GET &&
-                   (found ? http_asks_for_mqtt(r) : http_asks_upgrade(r, STR("websocket")));
+    /* At /stream, an MQTT client may leave out the subprotocol, as it may at an unknown path. */
+    bool is_for_mqtt_by_default =
+        !found || (found->handler == http_socket && !http_asks_for_stream(r));
+    bool is_mqtt =
+        r->method == METHOD_GET &&
+        (is_for_mqtt_by_default ? http_asks_upgrade(r, STR("websocket")) : http_asks_for_mqtt(r));
     return is_mqtt ? find_route(c, METHOD_GET, STR("/mqtt"), param) : found;
 }
 

@@ -1,4 +1,5 @@
-/* Reads without an end: Server-Sent Events (WHATWG HTML, section 9.2) and NDJSON.
+/* Reads without an end: Server-Sent Events (WHATWG HTML, section 9.2) and NDJSON, which
+ * may also travel in the frames of a WebSocket (http_socket.h).
  *
  * SSE: `id:` is the cursor, so that a browser that comes back says by Last-Event-ID
  * where it was.  It comes first of all, with each message and each gap, and when only the
@@ -10,23 +11,48 @@
 #include "codec/cursor.h"
 #include "front/render.h"
 #include "front/value_reads.h"
+#include "front/websocket.h"
 
 enum { PING_MS = 15000 };
 
-static const enum output_format face[2][2] = {
-    /* by: is it SSE? in chunks? */
-    {OUTPUT_NDJSON, OUTPUT_NDJSON_CHUNKED},
-    {OUTPUT_SSE, OUTPUT_SSE_CHUNKED},
-};
+enum piece_framing
+http_stream_framing(const struct http_conn *h)
+{
+    return h->socket ? PIECES_IN_FRAMES : h->as.version_minor > 0 ? PIECES_IN_CHUNKS : PIECES_PLAIN;
+}
+
+static enum output_format
+choose_format(const struct http_conn *h)
+{
+    bool is_sse = h->poll->kind == HTTP_POLL_SSE;
+    switch (http_stream_framing(h)) {
+    case PIECES_IN_FRAMES:
+        return OUTPUT_NDJSON_FRAMED;
+    case PIECES_IN_CHUNKS:
+        return is_sse ? OUTPUT_SSE_CHUNKED : OUTPUT_NDJSON_CHUNKED;
+    case PIECES_PLAIN:
+        break;
+    }
+    return is_sse ? OUTPUT_SSE : OUTPUT_NDJSON;
+}
+
+static void
+write_part(struct conn *c, const struct http_conn *h, enum websocket_text_part part,
+           struct str text)
+{
+    struct buf *out = conn_out(c);
+    if (h->socket)
+        websocket_write_text(out, part, text);
+    else if (h->as.version_minor > 0)
+        CHECK(http_chunk_write(out, text) == ERR_OK);
+    else
+        render(out, text);
+}
 
 void
 http_stream_write(struct conn *c, const struct http_conn *h, struct str text)
 {
-    struct buf *out = conn_out(c);
-    if (h->as.version_minor > 0)
-        CHECK(http_chunk_write(out, text) == ERR_OK);
-    else
-        render(out, text);
+    write_part(c, h, WEBSOCKET_TEXT_WHOLE, text);
 }
 
 static void
@@ -40,10 +66,10 @@ static void
 say_around(struct conn *c, struct http_conn *h, const struct entry *e, size_t at)
 {
     struct str text = buf_str(&h->text);
-    http_stream_write(c, h, str_cut(text, 0, at));
+    write_part(c, h, WEBSOCKET_TEXT_FIRST, str_cut(text, 0, at));
     conn_write_large(
-        c, &(struct large_body){e->body, e->blob, "body", h->as.version_minor > 0, e->mark});
-    http_stream_write(c, h, str_cut(text, at, text.n));
+        c, &(struct large_body){e->body, e->blob, "body", http_stream_framing(h), e->mark});
+    write_part(c, h, WEBSOCKET_TEXT_LAST, str_cut(text, at, text.n));
 }
 
 /* False: `since`, and the disk has not told yet where that is. */
@@ -140,8 +166,7 @@ say_entry(struct conn *c, const struct entry *e)
 void
 http_stream_pull(struct conn *c, struct http_conn *h)
 {
-    bool     chunked = h->as.version_minor > 0, sse = h->poll->kind == HTTP_POLL_SSE;
-    uint64_t placed = server_deliver(c, h->poll->sub, face[sse][chunked], say_entry);
+    uint64_t placed = server_deliver(c, h->poll->sub, choose_format(h), say_entry);
     if (placed != 0)
         h->poll->sent_cursor_hash = placed;
     if (!h->poll->sent_cursor_hash)

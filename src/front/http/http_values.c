@@ -161,7 +161,7 @@ add_message(struct conn *c, struct http_conn *h, const struct entry *e)
         render(&v->messages, str_cut(buf_str(&h->text), 0, at));
         stream_messages(c, h);
         conn_write_large(
-            c, &(struct large_body){cut.body, e->blob, "body", h->as.version_minor > 0, e->mark});
+            c, &(struct large_body){cut.body, e->blob, "body", http_stream_framing(h), e->mark});
         render(&v->messages, str_cut(buf_str(&h->text), at, h->text.n));
     } else {
         render_message(&v->messages, &cut, (struct str){NULL, 0});

@@ -18,7 +18,8 @@ import pytest
 
 from support import cluster as harness
 from support.raw import Closed
-from support.rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, start_closed
+from support.rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, authorization, start_closed
+from support.stream_socket import StreamSocket, frame
 
 # What a row needs.  LOGIN is any user; BROKER is something that no client may do.
 NOTHING, LOGIN, PUBLISH, SUBSCRIBE, MONITOR, ADMIN, BROKER = (
@@ -262,6 +263,27 @@ def running_stream(scene, accept):
     yield
     scene.publish()
     return scene.is_delivered(client.line)
+
+
+@row("HTTP GET /stream", SUBSCRIBE, path="/topics/{name}/%23")
+@row("HTTP GET /stream", SUBSCRIBE, path="/retained/{name}/%23?watch=1")
+def running_websocket(scene, path):
+    client = scene.keep(StreamSocket(scene.broker)).get(scene.fill(path), scene.login)
+    if "status" in client.row():
+        return False
+    yield
+    scene.publish(Hearsay_Retain="1")
+    return scene.is_delivered(client.message)
+
+
+@row("HTTP GET /stream", SUBSCRIBE)
+def websocket_with_late_request(scene):
+    scene.publish()
+    client = scene.keep(StreamSocket(scene.broker))
+    client.send(frame({"authorization": authorization(scene.login).get("Authorization")}))
+    yield
+    client.send(frame({"get": f"/topics/{scene.name}/%23?cursor=earliest"}))
+    return scene.is_delivered(client.message)
 
 
 @row("HTTP POST /topics/{topic}", PUBLISH)

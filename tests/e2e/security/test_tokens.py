@@ -16,6 +16,7 @@ from support.cluster import Http, hearsay, wait_for
 from support.listeners import may_connect, start, wait_for_line
 from support.raw import Closed
 from support.rights import HttpClient, JsonClient, MqttClient, digest
+from support.stream_socket import StreamSocket
 from support.users import add, change
 
 pytestmark = pytest.mark.loopback_only
@@ -193,13 +194,15 @@ def test_connections_end_with_their_token_and_the_will_is_sent(cluster, issuer, 
     short, long = ("any", issuer.sign(exp=expiry)), ("any", issuer.sign())
     with (MqttClient(broker, long, "watcher").connect() as watcher, MqttClient(broker, short, "lamp") as lamp,
           JsonClient(broker, short) as lines, JsonClient(broker, short) as renewed,
-          HttpClient(broker, short) as idle, HttpClient(broker, short) as stream):
+          HttpClient(broker, short) as idle, HttpClient(broker, short) as stream,
+          StreamSocket(broker).get("/topics/t", short) as web):
         assert watcher.subscribe("lamp/will") and idle.call("GET", "/topics")[0] == 200
         lamp.connect(will=("lamp/will", "gone"))
         stream.begin("GET", "/topics/t", Accept="text/event-stream")
         renewed.call(type="login", token=long[1])
         assert watcher.next_message().endswith(b"gone") and time.time() > expiry - 0.5
         assert lamp.rest().startswith(b"\xe0") and b"expired" in lines.rest() and b" 200 " in stream.rest()
+        assert "cursor" in web.row() and web.close_code() == 1000
         wait_for(lambda: time.time() >= expiry)
         assert idle.call("GET", "/topics")[0] == 401
         assert renewed.call(type="publish", topic="lamp/a", message="x", ack=True)["type"] == "ack"

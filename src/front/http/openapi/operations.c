@@ -468,6 +468,11 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("this description", "object"),
     },
     {
+        .route   = "GET /stream",
+        .id      = "upgradeToStream",
+        .answers = upgrade_answers,
+    },
+    {
         .route   = "GET /mqtt",
         .id      = "upgradeToMqtt",
         .answers = upgrade_answers,
