@@ -9,7 +9,7 @@ from pathlib import Path
 from support import levels
 from support.cluster import ROOT, clean_env
 
-PYTHON = "/usr/bin/python3"  # has Debian's httpx
+PYTHON = "/usr/bin/python3"  # has Debian's packages
 
 
 def environment(folder):
@@ -34,7 +34,7 @@ def install(folder):
 
 def installed(tmp_path_factory):
     """Returns a folder with the packages, which all workers of pytest share."""
-    levels.require("ci", "httpx and flit")
+    levels.require("ci", "pip and flit")
     base = tmp_path_factory.getbasetemp()
     folder = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "client-packages"
     folder.mkdir(exist_ok=True)

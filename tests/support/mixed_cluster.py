@@ -8,7 +8,7 @@ from support.cluster import Broker, Cluster, free_ports
 from support.releases import build
 
 BRIEF = ["--retention", "1s"]
-RELEASE_0_3, RELEASE_0_4 = "8c1487a7", "08899128"
+RELEASE_0_3, RELEASE_0_4, RELEASE_0_5 = "8c1487a7", "08899128", "cae38b3d"
 
 
 class Versioned(Broker):

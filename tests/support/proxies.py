@@ -1,15 +1,19 @@
 """Reverse proxies in front of a broker."""
 
 import os
+import re
 import shutil
 import subprocess
 
 import pytest
 
 from support.cluster import ROOT, clean_env, free_ports
+from support.documents import source
 from support.raw import request
 
+MANUAL = source("docs/operation/PROXIES.md")
 PLAIN = "location / { proxy_pass http://hearsay_brokers; }"
+OURS = re.search(r"^location / {.*?^}", MANUAL, re.M | re.S).group()
 
 
 class Proxy:
@@ -31,6 +35,9 @@ class Proxy:
         except OSError:
             return None
 
+    def url(self):
+        return f"http://{self.ip}:{self.port}"
+
     def stop(self):
         self.process.terminate()
         self.process.wait(10)
@@ -44,9 +51,10 @@ def program(name):
     return path or pytest.skip(f"{name} is not installed")
 
 
-def start_nginx(folder, broker, location=PLAIN):
+def start_nginx(folder, broker, location=PLAIN, backup=None):
     """PLAIN: as its manual shows it, with HTTP/1.0 to the broker and the name of the upstream as Host."""
     port, tcp = free_ports(2)
+    second = f"server 127.0.0.1:{backup.port} backup;" if backup else ""
     nginx = program("nginx")
     stream = os.path.join(os.path.dirname(nginx), "../lib/nginx/modules/ngx_stream_module.so")
     with open(f"{folder}/nginx.conf", "w") as f:
@@ -60,7 +68,7 @@ def start_nginx(folder, broker, location=PLAIN):
                 access_log off;
                 client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
                 uwsgi_temp_path uwsgi; scgi_temp_path scgi;
-                upstream hearsay_brokers {{ server 127.0.0.1:{broker.port}; }}
+                upstream hearsay_brokers {{ server 127.0.0.1:{broker.port}; {second} }}
                 server {{ listen 127.0.0.1:{port}; {location} }}
             }}"""
         )
@@ -69,3 +77,14 @@ def start_nginx(folder, broker, location=PLAIN):
         else:
             tcp = None
     return Proxy([nginx, "-p", str(folder), "-c", "nginx.conf", "-e", "stderr"], folder, port, tcp)
+
+
+def start_our_haproxy(folder, first, second):
+    """Uses the manual's configuration, which has round robin."""
+    [port] = free_ports(1)
+    config = re.search(r"^listen hearsay\n.*?(?=^```)", MANUAL, re.M | re.S).group().replace(":8000", f":{port}")
+    for number, broker in enumerate([first, second], 1):
+        config = config.replace(f"broker{number}.example.org:3000", f"127.0.0.1:{broker.port}")
+    with open(f"{folder}/haproxy.cfg", "w") as f:
+        f.write(config)
+    return Proxy([program("haproxy"), "-n", "400", "-db", "-f", "haproxy.cfg"], folder, port, None)

@@ -2,7 +2,8 @@
 
 A driver (tests/e2e/clients/driver.*) fetches commands from this server, and calls the installed client. A function among
 the arguments stays here: the driver gets {"callback": NUMBER}, and posts to /NUMBER to call it. Bytes travel as
-{"hex": TEXT}. Names and timeouts are those of the client for Python.
+{"hex": TEXT}. Names and timeouts are those of the client for Python. With the option `cancel_after`, a driver other than
+the blocking one cancels a call after that many seconds.
 """
 
 import contextlib
@@ -108,3 +109,18 @@ class RemoteClient:
 
     def __str__(self):
         return self.form
+
+
+def finish(calls):
+    """Starts all calls, and returns their results."""
+    return [call.value() for call in list(calls)]
+
+
+def assert_refused(calls, code, text=""):
+    errors = [call.error() for call in list(calls)]
+    assert all(error.code == code and text in str(error) for error in errors), [(e.code, e) for e in errors]
+    return errors
+
+
+def stored(broker, topic):
+    return [message["body"] for message in broker.read_all(topic)]

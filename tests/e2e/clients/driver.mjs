@@ -30,7 +30,9 @@ async function perform({client: id, verb, args, options, emit}) {
   if (verb === "open") return void clients.set(id, [new hearsay.Client(...args, options), new AbortController()]);
   const [client, stop] = clients.get(id);
   if (verb === "close") return stop.abort();
-  const result = client[camelCase(verb)](...args, {...options, signal: stop.signal});
+  const {cancelAfter, ...rest} = options;
+  const signal = cancelAfter ? AbortSignal.timeout(cancelAfter * 1000) : stop.signal;
+  const result = client[camelCase(verb)](...args, {...rest, signal});
   if (result instanceof Promise) return result;
   for await (const item of result) await emit(item);
 }

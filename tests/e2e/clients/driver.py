@@ -12,6 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hearsay
 
+ITERATORS = "follow", "watch", "read"
+
 form, server = sys.argv[1:]
 clients, tasks = {}, collections.defaultdict(list)
 
@@ -42,7 +44,7 @@ def post(path, *args):
 
 def perform_blocking(client, verb, args, options, emit):
     result = getattr(clients[client], verb)(*args, **options)
-    if verb not in ("follow", "watch"):
+    if verb not in ITERATORS:
         return result
     for item in result:
         emit(item)
@@ -55,9 +57,11 @@ async def perform_async(client, verb, args, options, emit):
         return await clients[client].aclose()
     tasks[client].append(asyncio.current_task())
     args = [functools.partial(asyncio.to_thread, arg) if callable(arg) else arg for arg in args]
+    limit_s = options.pop("cancel_after", None)
     result = getattr(clients[client], verb)(*args, **options)
-    if verb not in ("follow", "watch"):
-        return await result
+    if verb not in ITERATORS:
+        async with asyncio.timeout(limit_s):
+            return await result
     async for item in result:
         emit(item)
 

@@ -10,9 +10,9 @@ import zipfile
 
 import pytest
 
-from support import client_packages, groups, lost_answers, npm
+from support import groups, lost_answers, npm
 from support.browser import Browser
-from support.client_packages import PYTHON, environment, link_modules
+from support.client_packages import PYTHON, link_modules
 from support.cluster import ROOT, wait_for
 from support.documents import source, steps
 from support.reader import Reader
@@ -23,25 +23,8 @@ COUNTED = ["client.mjs", "outbox.mjs", "worker.mjs", "server.mjs", "request.mjs"
 
 
 @pytest.fixture(scope="session")
-def packages(tmp_path_factory):
-    return client_packages.installed(tmp_path_factory)
-
-
-@pytest.fixture(scope="session")
 def modules(packages):
     return packages, npm.install("libsql"), npm.install("mqtt_clients")
-
-
-@pytest.fixture
-def launch(packages, tmp_path):
-    with contextlib.ExitStack() as stack:
-
-        def start(*command, **options):
-            process = subprocess.Popen(command, cwd=tmp_path, env=environment(packages), text=True, **options)
-            stack.callback(stack.enter_context(process).kill)
-            return process
-
-        yield start
 
 
 @pytest.mark.ci

@@ -2,86 +2,27 @@
 
 import base64
 import collections
-import contextlib
 import hmac
 import json
-import shutil
+import re
 import socket
 import subprocess
 import threading
 import time
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from support import client_packages, groups, lost_answers, proxies, retention, users
-from support.browser import Browser
 from support.certificates import make_cert
 from support.cluster import free_ports, hearsay, pause, wait_for
 from support.cursors import Cursor, strange
 from support.disk import Shim
 from support.mixed_cluster import RELEASE_0_4
 from support.releases import build
-from support.remote_clients import FORMS, RemoteClient, Server, Thrown
+from support.remote_clients import FORMS, Thrown, assert_refused, finish, stored
 
-PAGE = """<script type="importmap">{"imports": {"hearsay-client": "./node_modules/hearsay-client/src/index.js"}}</script>
-<script type="module" src="driver.mjs"></script>"""
-# Brokers behind relays listen at the second address.
-ONLY_LOOPBACK = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE 127.0.0.2"
 RETAIN = {"Hearsay-Retain": "1"}
-
-
-@pytest.fixture(scope="module")
-def drivers(tmp_path_factory):
-    packages, folder = client_packages.installed(tmp_path_factory), tmp_path_factory.mktemp("drivers")
-    client_packages.link_modules(folder, packages)
-    for driver in Path(__file__).parent.glob("driver.*"):
-        shutil.copy(driver, folder)
-    (folder / "index.html").write_text(PAGE)
-    trusted = make_cert(folder, "trusted")
-    env = client_packages.environment(packages) | {"NODE_EXTRA_CA_CERTS": trusted[0]}
-    with Server() as server, contextlib.ExitStack() as stack:
-        stack.callback(server.shutdown)
-        browser = stack.enter_context(contextlib.closing(Browser(folder, ONLY_LOOPBACK)))
-        for form in FORMS[:3]:
-            program = ["node", "driver.mjs"] if form == "node" else [client_packages.PYTHON, "driver.py"]
-            stack.callback(
-                stack.enter_context(subprocess.Popen([*program, form, server.url], cwd=folder, env=env)).kill
-            )
-        browser.open(f"index.html#{server.url}")
-        yield SimpleNamespace(server=server, origin=browser.origin, trusted=trusted)
-
-
-@pytest.fixture
-def connect(drivers, cluster):
-    """Returns a function that opens a client of each form. The brokers of `cluster` allow the browser's page."""
-    cluster.engine_env["HEARSAY_CORS"] = drivers.origin
-    opened = []
-
-    def open_clients(*brokers, forms=FORMS, **options):
-        clients = [RemoteClient(drivers.server, form) for form in forms]
-        finish(c.open([b if isinstance(b, str) else b.url() for b in brokers], **options) for c in clients)
-        opened.extend(clients)
-        return clients
-
-    yield open_clients
-    finish(c.close() for c in opened)
-
-
-def finish(calls):
-    """Starts all calls, and returns their results."""
-    return [call.value() for call in list(calls)]
-
-
-def assert_refused(calls, code, text=""):
-    errors = [call.error() for call in list(calls)]
-    assert all(error.code == code and text in str(error) for error in errors), [(e.code, e) for e in errors]
-    return errors
-
-
-def stored(broker, topic):
-    return [message["body"] for message in broker.read_all(topic)]
 
 
 def wait_values(watch, wanted):
@@ -291,7 +232,8 @@ def test_the_results_of_jobs(cluster, connect):
     wait_for(lambda: len(broker.read_all("$dead/%23")) == 2 * len(FORMS), 60, "the dead letters")
     wait_jobs_done(broker)
     assert attempts == {f"{form}/{kind}": counts for form in FORMS for kind, counts in wanted.items()}
-    assert {m["meta"]["dead-reason"] for m in broker.read_all("$dead/%23")} == {"no such user: ä & b"}
+    for letter in broker.read_all("$dead/%23"):
+        assert re.fullmatch(r"(Error|Exception|FinalFailure): no such user: ä & b", letter["meta"]["dead-reason"])
 
 
 @pytest.mark.long

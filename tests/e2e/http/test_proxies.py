@@ -1,23 +1,17 @@
 """Other people's programs against a broker: HTTP clients, and nginx and HAProxy in front of it."""
 import http.client
 import json
-import os
-import re
 import subprocess
 import types
 
 import pytest
 
-from support.cluster import ROOT, JsonSocket, clean_env, free_ports, wait_for
+from support.cluster import JsonSocket, clean_env, free_ports, wait_for
 from support.mqtt import Client
-from support.proxies import Proxy, program, start_nginx
+from support.proxies import OURS, Proxy, program, start_nginx
 from support.raw import FORM, Raw, Stream, publish, request, request_bytes
 
 NAME = "M\u00fcller"
-
-
-with open(os.path.join(ROOT, "docs/operation/PROXIES.md")) as _f:
-    OURS = re.search(r"^location / {.*?^}", _f.read(), re.M | re.S).group()
 
 
 def start_our_nginx(folder, broker):
