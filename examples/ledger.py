@@ -10,8 +10,16 @@ import hearsay
 
 db = sqlite3.connect("ledger.db")
 [(cursor,)] = db.execute("SELECT cursor FROM progress")
+
+
+def save_progress(cursor: str) -> None:
+    """Without this, the saved cursor would lead to a gap after a quiet time that is longer than the retention."""
+    with db:
+        db.execute("UPDATE progress SET cursor = ?", [cursor])
+
+
 with hearsay.Client(sys.argv[1:]) as client:
-    for message in client.follow("orders/new", cursor=cursor):
+    for message in client.follow("orders/new", cursor=cursor, on_progress=save_progress):
         with db:
             # A publish that was repeated across a partition arrives twice, with the same key_hash.
             if db.execute("INSERT OR IGNORE INTO seen VALUES (?)", [message.key_hash or message.id]).rowcount:

@@ -9,6 +9,7 @@ import subprocess
 import zipfile
 
 import pytest
+import yaml
 
 from support import groups, lost_answers, npm
 from support.browser import Browser
@@ -59,6 +60,20 @@ def test_the_guide(name, packages, modules, tmp_path):
     link_modules(tmp_path, *modules)
     with Reader(tmp_path, {"PYTHONPATH": f"{packages}/python"}) as reader:
         reader.follow(f"docs/guides/{name}.md")
+
+
+@pytest.mark.long
+@pytest.mark.loopback_only
+def test_the_guide_to_deploying_a_worker(packages, tmp_path):
+    # Broken if a worker of the guide does not finish its job at SIGTERM, or a supervisor would kill it during its drain.
+    link_modules(tmp_path, packages)
+    with Reader(tmp_path, {"PYTHONPATH": f"{packages}/python"}) as reader:
+        reader.follow("docs/guides/WORKERS.md")
+        reader.run("systemd-analyze verify ./mail-worker.service 2>&1 | (! grep mail-worker)")
+    drain_s = int(re.search(r"stop_timeout=(\d+)", (tmp_path / "worker.py").read_text())[1])
+    unit_s = int(re.search(r"TimeoutStopSec=(\d+)", (tmp_path / "mail-worker.service").read_text())[1])
+    pod = yaml.safe_load((tmp_path / "mail-worker.yaml").read_text())["spec"]["template"]["spec"]
+    assert unit_s == pod["terminationGracePeriodSeconds"] == drain_s + 10
 
 
 @pytest.mark.long
@@ -114,6 +129,12 @@ def test_an_outbox_has_each_effect_once(language, cluster, modules, launch, tmp_
     for relay in cluster.relays:
         relay.cut()
     wait_for(lambda: cluster.reachable(left) == cluster.reachable(right) == 1, 30, "the partition")
+
+    # The ledger saves its progress before any order has come.
+    quiet = start("ledger", right.url())
+    wait_for(lambda: right.publish("busy", "") and execute("ledger.db", "SELECT cursor FROM progress") != ["earliest"], 60)
+    quiet.kill()
+    quiet.wait()
 
     items = [f"item {number}" for number in range(40)]
     order(*items)
