@@ -110,6 +110,10 @@ void hearsay_set_key(struct hearsay *h, const char *key);
  * (0: none).  Never NULL; without control characters, whatever a broker said. */
 const char *hearsay_text(const struct hearsay *h);
 int         hearsay_http_status(const struct hearsay *h);
+/* The broker's code for that failure, such as "no_group" or "login_refused"; docs/reference/HTTP.md
+ * lists them.  Programs should compare this, since the text may change.  Never NULL; "" if the
+ * failure is not a broker's refusal, as when none can be reached. */
+const char *hearsay_code(const struct hearsay *h);
 /* "host:port" of the broker in use, or tried next: the subscription's if any, else all others'. */
 const char *hearsay_broker(const struct hearsay *h);
 
@@ -259,7 +263,9 @@ enum hearsay_status hearsay_group(struct hearsay *h, const char *group,
 /* Wait up to wait_s seconds (0 to 60) for a message; TIMEOUT: none came.  No other worker has it
  * until its lease or the connection ends.  *m is valid until the next hearsay_take(), whatever else
  * is called; *attempt, where `attempt` is not NULL, counts from 1.  UNREACHABLE, or REFUSED with
- * 503: call again to go on trying; the library paces itself. */
+ * 503: call again to go on trying; the library paces itself.  While all its messages are settled,
+ * a handle also leaves a broker that is unfit for jobs, as with a slow disk, for one that is fit.
+ * That check comes every 5 s, and may add up to 4 s for each broker to the call. */
 enum hearsay_status hearsay_take(struct hearsay *h, const char *group, int wait_s,
                                  struct hearsay_message *m, int *attempt);
 /* With 0, later leases do not end with the connection, so the message of a dead worker waits until

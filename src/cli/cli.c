@@ -174,6 +174,12 @@ say_no_output(const char *command)
 
 #define OR_DATA ", or, on the broker's machine, --data with its folder"
 
+bool
+cli_has_code(const struct hearsay *h, const char *code)
+{
+    return strcmp(hearsay_code(h), code) == 0;
+}
+
 const char *
 cli_login_advice(const struct hearsay *h)
 {
@@ -182,7 +188,7 @@ cli_login_advice(const struct hearsay *h)
                "there, or name its address with --host";
     if (hearsay_http_status(h) != 401)
         return "";
-    return strstr(hearsay_text(h), "(login_refused)")
+    return cli_has_code(h, "login_refused")
                ? "; check --user and HEARSAY_PASSWORD, or the file of --credentials" OR_DATA
                : "; give --user NAME and set HEARSAY_PASSWORD, or give --credentials FILE" OR_DATA;
 }

@@ -57,6 +57,8 @@ struct hearsay *cli_open_at(const struct options *o, const char *command,
  * files; the caller closes it.  It may prompt for a password.  If the broker is down, the first
  * request fails.  NULL: the reason was said, and the exit code is EXIT_USAGE. */
 struct hearsay *cli_open(const struct options *o, const char *command);
+/* Returns true if a broker has refused the last failed call with this code. */
+bool cli_has_code(const struct hearsay *h, const char *code);
 /* "", or how to log in or to reach the broker, for the end of a line that reports a failure. */
 const char *cli_login_advice(const struct hearsay *h);
 /* On standard error, after "hearsay COMMAND: ". */

@@ -1,4 +1,5 @@
 #include "cli/correction.h"
+#include "cli/older_broker.h"
 
 #include "base/text.h"
 #include "base/when.h"
@@ -26,10 +27,10 @@ correction_read_time(const char *given, char text[WALL_TEXT_BYTES])
 }
 
 int
-correction_fail(const char *command, const struct hearsay *h, enum hearsay_status status)
+correction_fail(const char *command, struct hearsay *h, enum hearsay_status status)
 {
-    if (status != HEARSAY_REFUSED || !(strstr(hearsay_text(h), "no such path") ||
-                                       strstr(hearsay_text(h), "supports only the methods")))
+    if (status != HEARSAY_REFUSED ||
+        !(cli_has_code(h, "wrong_method") || older_broker_lacks_path(h, "/renames")))
         return cli_fail(command, h, status);
     fprintf(stderr,
             "hearsay %s: this broker runs version 0.3.0 or older, which cannot correct history: "

@@ -11,6 +11,6 @@
  * the request over.  Returns false if the text is no time. */
 bool correction_read_time(const char *given, char text[WALL_TEXT_BYTES]);
 /* Like cli_fail(), but also explains the answer of a broker that lacks the route. */
-int correction_fail(const char *command, const struct hearsay *h, enum hearsay_status status);
+int correction_fail(const char *command, struct hearsay *h, enum hearsay_status status);
 
 #endif

@@ -4,6 +4,7 @@
 #include "cli/layers.h"
 #include "cli/print/progress.h"
 #include "cli/print/view.h"
+#include "cli/older_broker.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -232,11 +233,11 @@ send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view 
     enum hearsay_status status = hearsay_delete(h, (const char *)r->path.p, r->param,
                                                 r->param_count + is_dry_run, &body, &bytes);
     if (status == HEARSAY_REFUSED && r->is_messages_only &&
-        strstr(hearsay_text(h), "a parameter is unknown"))
+        older_broker_lacks_parameter(h, "messages-only"))
         fprintf(stderr, "hearsay " NAME ": this broker lacks --messages-only, and would delete the "
                         "statistics without that option: upgrade it first\n");
     if (status != HEARSAY_OK)
-        return (r->is_readings ? correction_fail : cli_fail)(NAME, h, status);
+        return r->is_readings ? correction_fail(NAME, h, status) : cli_fail(NAME, h, status);
     if (view_open(answer, str_of(body)))
         return -1;
     fprintf(stderr, "hearsay " NAME ": %s does not answer like a Hearsay broker\n",

@@ -189,7 +189,7 @@ static int
 report_failed_verb(const char *command, const struct hearsay *h, enum hearsay_status status,
                    const char *verb)
 {
-    if (status != HEARSAY_REFUSED || !strstr(hearsay_text(h), "(not_found)"))
+    if (status != HEARSAY_REFUSED || !cli_has_code(h, "not_found"))
         return cli_fail(command, h, status);
     fprintf(stderr,
             "hearsay %s: this broker runs an older release, which lacks the call %s: upgrade it to "

@@ -5,6 +5,7 @@
  * connection for publishing.  include/hearsay.h has their contracts. */
 #include "client/handle.h"
 
+#include "client/fitness.h"
 #include "client/request.h"
 #include "io/clock.h"
 
@@ -101,6 +102,13 @@ request_message(struct hearsay *h, const char *path, int wait_s, struct hearsay_
     return status;
 }
 
+/* A program may take several messages before it settles the first. */
+static bool
+has_leases_on_connection(const struct hearsay *h)
+{
+    return h->unsettled_count > 0 && h->taken_via == h->pub.opened;
+}
+
 enum hearsay_status
 hearsay_take(struct hearsay *h, const char *group, int wait_s, struct hearsay_message *m,
              int *attempt)
@@ -110,9 +118,15 @@ hearsay_take(struct hearsay *h, const char *group, int wait_s, struct hearsay_me
         return HEARSAY_INVALID;
     if (wait_s < 0 || wait_s > WAIT_S_MAX)
         return handle_say(h, HEARSAY_INVALID, "a worker can wait for 0 to 60 seconds");
+    if (!has_leases_on_connection(h))
+        fitness_review_broker(h);
     enum hearsay_status status = request_message(h, path, wait_s, m);
-    if (status == HEARSAY_OK)
+    if (status == HEARSAY_OK) {
         snprintf(h->given_group, sizeof h->given_group, "%s", group);
+        h->unsettled_count = has_leases_on_connection(h) ? h->unsettled_count : 0;
+        h->unsettled_count += !h->leases_outlast_connection;
+        h->taken_via = h->pub.opened;
+    }
     if (status == HEARSAY_OK && attempt)
         *attempt = h->given.attempt < INT_MAX ? (int)h->given.attempt : INT_MAX;
     handle_arm(h);
@@ -158,6 +172,9 @@ send_result(struct hearsay *h, const char *group, const char *id, enum hearsay_e
     if (is_given && how != HEARSAY_DONE)
         param[what.param_count++] = (struct hearsay_pair){"attempt", h->given_attempt};
     enum hearsay_status status = handle_call(h, &what, &body, &n);
+    if (how != HEARSAY_EXTEND && h->unsettled_count > 0 &&
+        (status == HEARSAY_OK || h->http_status == 409))
+        h->unsettled_count--;
     handle_arm(h);
     return status;
 }

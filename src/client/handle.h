@@ -12,7 +12,7 @@
 #include "client/request.h"
 #include "hearsay.h"
 
-enum { HANDLE_TEXT_BYTES = 512 };
+enum { HANDLE_TEXT_BYTES = 512, HANDLE_CODE_BYTES = 64 };
 
 /* A publish on its way, kept until it is answered, to be sent again. */
 enum pending_state {
@@ -40,12 +40,12 @@ struct pending {
 };
 
 struct said {
-    char text[HANDLE_TEXT_BYTES];
+    char text[HANDLE_TEXT_BYTES], code[HANDLE_CODE_BYTES];
     int  http_status;
 };
 
 struct hearsay {
-    char              text[HANDLE_TEXT_BYTES];
+    char              text[HANDLE_TEXT_BYTES], code[HANDLE_CODE_BYTES];
     int               http_status;
     struct watch      watch; /* hearsay_fd(); not open: nobody asked for it */
     struct buf        room;  /* texts of the last receipt or problem */
@@ -80,6 +80,12 @@ struct hearsay {
     char given_token[24];           /* empty if the broker is of an older release */
     bool leases_outlast_connection; /* see hearsay_set_hold() */
     struct page given;              /* the last message that was taken */
+    uint64_t    unsettled_count; /* of the messages that were taken on the connection `taken_via` */
+    unsigned    taken_via;
+    struct {
+        struct mono review_at;
+        struct mono older_until[BROKERS_MAX]; /* until then, a broker is asked for plain /readyz */
+    } fitness;
 
     /* ---- subscribe ---- */
     struct line sub;
@@ -99,20 +105,20 @@ struct hearsay {
     struct range        range;
 };
 
-/* Sets the text and passes the status on. */
+/* Sets the text, clears the code, and passes the status on. */
 enum hearsay_status handle_say(struct hearsay *h, enum hearsay_status status, const char *format,
                                ...) __attribute__((format(printf, 3, 4)));
 /* The status of a line that failed with e: call it before line_close().  TIMEOUT: the broker
  * took the request, and gave no answer in time. */
 enum hearsay_status handle_line_failed(struct hearsay *h, const struct line *l, const char *broker,
                                        enum err e);
-/* An answer is a refusal: text and status from its body.  REFUSED or UNCERTAIN. */
+/* An answer is a refusal: text, code and status from its body.  REFUSED or UNCERTAIN. */
 enum hearsay_status handle_refused(struct hearsay *h, const char *broker, int http_status,
                                    struct str body);
 /* Of what handle_refused() came to: another broker may say yes to the same, and nothing was
  * stored. */
 bool handle_refusal_is_local(const struct hearsay *h, enum hearsay_status status);
-/* Keep what the text and HTTP status are now, and have them back, with `status`. */
+/* Keep what the text, the code and the HTTP status are now, and have them back, with `status`. */
 void                handle_keep_said(const struct hearsay *h, struct said *to);
 enum hearsay_status handle_say_again(struct hearsay *h, enum hearsay_status status,
                                      const struct said *said);

@@ -186,6 +186,12 @@ hearsay_text(const struct hearsay *h)
     return h->text;
 }
 
+const char *
+hearsay_code(const struct hearsay *h)
+{
+    return h->code;
+}
+
 int
 hearsay_http_status(const struct hearsay *h)
 {
@@ -250,6 +256,7 @@ handle_say(struct hearsay *h, enum hearsay_status status, const char *format, ..
     vsnprintf(h->text, sizeof h->text, format, ap);
     va_end(ap);
     make_harmless(h->text);
+    h->code[0] = '\0';
     return status;
 }
 
@@ -276,6 +283,8 @@ handle_refused(struct hearsay *h, const char *broker, int http_status, struct st
     if (p.code[0] == '\0')
         return handle_say(h, HEARSAY_REFUSED, "%s refused with status %d", broker, http_status);
     handle_say(h, HEARSAY_REFUSED, "%s (%s)", p.detail, p.code);
+    snprintf(h->code, sizeof h->code, "%s", p.code);
+    make_harmless(h->code);
     return strcmp(p.code, "outcome_unknown") == 0 ? HEARSAY_UNCERTAIN : HEARSAY_REFUSED;
 }
 
@@ -283,6 +292,7 @@ void
 handle_keep_said(const struct hearsay *h, struct said *to)
 {
     memcpy(to->text, h->text, sizeof to->text);
+    memcpy(to->code, h->code, sizeof to->code);
     to->http_status = h->http_status;
 }
 
@@ -290,6 +300,7 @@ enum hearsay_status
 handle_say_again(struct hearsay *h, enum hearsay_status status, const struct said *said)
 {
     memcpy(h->text, said->text, sizeof h->text);
+    memcpy(h->code, said->code, sizeof h->code);
     h->http_status = said->http_status;
     return status;
 }

@@ -1,6 +1,7 @@
 /* The client against brokers of paper: each is a thread that follows a script. */
 #include "hearsay.h"
 
+#include "client/handle.h"
 #include "tests/unit.h"
 
 #include <arpa/inet.h>
@@ -520,6 +521,37 @@ passes_on_no_control_characters(void **state)
 }
 
 static void
+returns_the_code_of_a_refusal(void **state)
+{
+    (void)state;
+    /* Broken: a program would have to search the text, or would act on an earlier failure's code.
+     */
+    const char *const      answer[] = {"404 {\"code\":\"no_group\",\"detail\":\"x\"}",
+                                       "502 from a proxy", "400 {\"code\":\"a\\nb\",\"detail\":\"x\"}",
+                                       DISK_FULL};
+    struct paper           a;
+    struct hearsay_receipt r;
+    struct hearsay_message m;
+    char                   one[32];
+    begin(&a, answer, 4);
+    snprintf(one, sizeof one, "127.0.0.1:%u", a.port);
+    struct hearsay *h = hearsay_open(one);
+    assert_string_equal(hearsay_code(h), "");
+    assert_int_equal(hearsay_take(h, "g", 0, &m, NULL), HEARSAY_REFUSED);
+    assert_string_equal(hearsay_code(h), "no_group");
+    assert_int_equal(hearsay_take(h, "g", 0, &m, NULL), HEARSAY_REFUSED);
+    assert_string_equal(hearsay_code(h), "");
+    assert_int_equal(hearsay_publish(h, &up, &r), HEARSAY_REFUSED);
+    assert_string_equal(hearsay_code(h), "a?b");
+    assert_int_equal(hearsay_publish(h, &up, &r), HEARSAY_REFUSED);
+    assert_string_equal(hearsay_code(h), "disk_full");
+    pthread_join(a.thread, NULL);
+    assert_int_equal(hearsay_publish(h, &up, &r), HEARSAY_UNREACHABLE);
+    assert_string_equal(hearsay_code(h), "");
+    hearsay_close(h);
+}
+
+static void
 moves_on_from_a_broker_that_cannot_now(void **state)
 {
     (void)state;
@@ -822,6 +854,48 @@ sends_the_token_of_its_lease(void **state)
     assert_non_null(strstr(a.heard[2], "/fail?id=s-1&reason=a%2Bb&final=1&lease_token=8"));
 }
 
+#define CLOSING(status) "HTTP/1.1 " status " x\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+#define JOB                                                                                        \
+    "200 "                                                                                         \
+    "{\"messages\":[{\"id\":\"s-1\",\"topic\":\"t\",\"lamport\":1,\"body\":\"x\",\"attempt\":1}]}"
+
+static enum hearsay_status
+take_when_review_is_due(struct hearsay *h)
+{
+    struct hearsay_message m;
+    h->fitness.review_at = (struct mono){1};
+    return hearsay_take(h, "g", 0, &m, NULL);
+}
+
+static void
+a_worker_leaves_an_unfit_broker(void **state)
+{
+    (void)state;
+    /* Broken: a worker would stay at a slow disk, go to another unfit broker, or lose a lease by
+     * moving.  The second broker runs 0.5.0, which refuses for=jobs. */
+    const char *const first[] = {
+        JOB, NOTHING("C"), CLOSING("200"), CLOSING("503"), CLOSING("204"), CLOSING("503")};
+    const char *const second[] = {CLOSING("400"), CLOSING("503"), CLOSING("200"), NOTHING("C")};
+    struct paper      a, b;
+    struct hearsay_message m;
+    begin(&a, first, 6);
+    begin(&b, second, 4);
+    struct hearsay *h = open_two(&a, &b);
+    assert_int_equal(hearsay_take(h, "g", 0, &m, NULL), HEARSAY_OK);
+    assert_int_equal(take_when_review_is_due(h), HEARSAY_TIMEOUT);
+    assert_int_equal(hearsay_settle(h, "g", "s-1", HEARSAY_DONE, 0), HEARSAY_OK);
+    assert_int_equal(take_when_review_is_due(h), HEARSAY_TIMEOUT);
+    assert_int_equal(take_when_review_is_due(h), HEARSAY_TIMEOUT);
+    hearsay_close(h);
+    pthread_join(a.thread, NULL);
+    pthread_join(b.thread, NULL);
+    assert_non_null(strstr(a.heard[1], "POST /groups/g/take"));
+    assert_non_null(strstr(a.heard[3], "GET /readyz?for=jobs "));
+    assert_non_null(strstr(a.heard[4], "POST /groups/g/take"));
+    assert_non_null(strstr(b.heard[2], "GET /readyz "));
+    assert_non_null(strstr(b.heard[3], "POST /groups/g/take"));
+}
+
 int
 main(void)
 {
@@ -839,6 +913,8 @@ main(void)
         cmocka_unit_test(subscribes_and_resumes_elsewhere),
         cmocka_unit_test(leaves_who_is_silent_and_no_other),
         cmocka_unit_test(passes_on_no_control_characters),
+        cmocka_unit_test(returns_the_code_of_a_refusal),
+        cmocka_unit_test(a_worker_leaves_an_unfit_broker),
         cmocka_unit_test(moves_on_from_a_broker_that_cannot_now),
         cmocka_unit_test(tells_of_gaps_and_nonsense),
         cmocka_unit_test(says_no_to_wrong_calls),

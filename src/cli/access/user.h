@@ -53,7 +53,7 @@ int user_check(const struct options *o);
 enum hearsay_status user_send(struct hearsay *h, const struct user_change *change, bool add);
 /* Prints why the last request on `h` failed with `status`, and what to do about it.  Returns the
  * command's exit code. */
-int user_fail(const struct hearsay *h, enum hearsay_status status);
+int user_fail(struct hearsay *h, enum hearsay_status status);
 /* Prints the warnings in `all`, which is the broker's answer to GET /users, to standard error.
  * If clients without a login may still do everything, it adds a warning with the command that
  * ends this; `o` supplies that command's connection options. */

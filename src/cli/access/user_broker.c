@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "cli/print/shell.h"
+#include "cli/older_broker.h"
 #include "codec/json_write.h"
 
 #include <stdio.h>
@@ -90,12 +91,12 @@ user_send(struct hearsay *h, const struct user_change *change, bool add)
 }
 
 int
-user_fail(const struct hearsay *h, enum hearsay_status status)
+user_fail(struct hearsay *h, enum hearsay_status status)
 {
     const char *more = "";
     if (status == HEARSAY_UNCERTAIN)
         more = "; 'hearsay user list' shows whether anything has changed";
-    else if (strstr(hearsay_text(h), "no such path"))
+    else if (older_broker_lacks_path(h, "/users"))
         more = "; the broker is of a release that has no users: upgrade it";
     else if (hearsay_http_status(h) == 405)
         more = "; the broker is of a release that has neither deny rules nor 'check': upgrade it";

@@ -2,6 +2,7 @@
 
 #include "cli/print/view.h"
 #include "cli/stop.h"
+#include "cli/cli.h"
 #include "codec/base64.h"
 #include "core/topics/filter.h"
 #include "io/clock.h"
@@ -74,7 +75,7 @@ broker_readings_fetch(struct broker_readings *r, const char *filter, const char 
     do {
         while ((status = hearsay_get(r->h, "/readings", param, count, &body, &bytes)) !=
                    HEARSAY_OK &&
-               hearsay_http_status(r->h) == 503 && strstr(hearsay_text(r->h), "try again soon") &&
+               hearsay_http_status(r->h) == 503 && cli_has_code(r->h, "too_many") &&
                stop_signal() == 0) {
             progress_show(r->progress, 0, "readings/s", "waiting for the broker's statistics");
             thread_sleep_us(BUSY_US);

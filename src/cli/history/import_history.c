@@ -10,6 +10,7 @@
 #include "cli/history/table.h"
 #include "cli/history/history_list.h"
 #include "cli/stop.h"
+#include "cli/cli.h"
 #include "client/handle.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
@@ -173,7 +174,7 @@ send_page(void *ctx, struct str page, uint64_t read_count)
     size_t                    bytes;
     struct view               answer;
     while ((s->status = handle_call(s->h, &request, &body, &bytes)) != HEARSAY_OK &&
-           hearsay_http_status(s->h) == 503 && strstr(hearsay_text(s->h), "try again soon") &&
+           hearsay_http_status(s->h) == 503 && cli_has_code(s->h, "too_many") &&
            stop_signal() == 0) {
         progress_show(&s->in->progress, s->rows, "rows/s",
                       "waiting for the broker's statistics to catch up");

@@ -4,6 +4,7 @@
 #include "cli/history/advances.h"
 #include "cli/history/uses.h"
 #include "cli/print/view.h"
+#include "cli/older_broker.h"
 #include "codec/http_url.h"
 #include "history/series/renames.h"
 
@@ -154,15 +155,13 @@ find_rename(struct hearsay *h, const struct options *o)
     return STR("");
 }
 
-/* A broker that refuses a parameter lists those that it knows. */
 static int
-explain_failure(const struct hearsay *h, const struct options *o, enum hearsay_status status)
+explain_failure(struct hearsay *h, const struct options *o, enum hearsay_status status)
 {
-    const char *known  = strstr(hearsay_text(h), "a parameter is unknown");
     const char *option = find_declaration(o)         ? "same-meter"
                          : options_text(o, "factor") ? "factor"
                                                      : NULL;
-    if (status != HEARSAY_REFUSED || !known || !option || strstr(known, option))
+    if (status != HEARSAY_REFUSED || !option || !older_broker_lacks_parameter(h, option))
         return correction_fail(NAME, h, status);
     cli_sayf(o,
              "this broker is too old for --%s, so nothing was changed: upgrade all brokers to %s "

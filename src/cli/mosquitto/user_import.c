@@ -64,13 +64,13 @@ send_user(struct user_import *i, const struct mosquitto_user *u)
 {
     bool may_add = u->change.hash || mosquitto_user_is_anonymous(u) || i->adds_certificate_users;
     enum hearsay_status status = may_add ? add_user(i, u) : HEARSAY_REFUSED;
-    if (may_add && (status != HEARSAY_REFUSED || !strstr(hearsay_text(i->broker), "(exists)"))) {
+    if (may_add && (status != HEARSAY_REFUSED || !cli_has_code(i->broker, "exists"))) {
         i->added += status == HEARSAY_OK;
         return status;
     }
     status = user_send(i->broker, &u->change, false);
     i->changed += status == HEARSAY_OK;
-    if (may_add || status != HEARSAY_REFUSED || !strstr(hearsay_text(i->broker), "(not_found)"))
+    if (may_add || status != HEARSAY_REFUSED || !cli_has_code(i->broker, "not_found"))
         return status;
     fprintf(stderr,
             "hearsay " NAME ": '%s' was left out: it has topics, but no password; if it has a "
@@ -145,7 +145,7 @@ refuse_anonymous(struct user_import *i)
 {
     enum hearsay_status status =
         user_send(i->broker, &(struct user_change){.name = USER_ANONYMOUS}, true);
-    bool exists = status == HEARSAY_REFUSED && strstr(hearsay_text(i->broker), "(exists)");
+    bool exists = status == HEARSAY_REFUSED && cli_has_code(i->broker, "exists");
     if (status != HEARSAY_OK && !exists)
         return status;
     i->added += !exists;

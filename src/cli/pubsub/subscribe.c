@@ -261,7 +261,7 @@ static int
 refused(const struct listen *l, enum hearsay_status status)
 {
     int code = cli_fail(l->o->command, l->h, status);
-    if (!strstr(hearsay_text(l->h), "(bad_cursor)"))
+    if (!cli_has_code(l->h, "bad_cursor"))
         return code;
     if (l->from_file)
         cli_sayf(l->o,

@@ -18,6 +18,7 @@
 #include "cli/pubsub/execute.h"
 #include "cli/print/plain.h"
 #include "cli/print/view.h"
+#include "client/fitness.h"
 #include "client/local.h"
 #include "client/page.h"
 
@@ -32,13 +33,15 @@
 #include <unistd.h>
 
 #define NAME "work"
-#define TAKE_FORM "hold=1&grace=4s" /* the grace spans several EXTEND_MS */
+/* The grace spans several EXTEND_MS.  The wait is short, because a worker leaves an unfit broker
+ * only between two takes. */
+#define TAKE_FORM "hold=1&grace=4s&wait=10"
 
 enum {
     JOBS_MAX         = 64,
     EXTEND_MS        = 1000,  /* longest interval between extensions of a lease */
     FIRST_EXTEND_MS  = 30,    /* delay of the first extension; fast commands need none */
-    ANSWER_MS        = 45000, /* must exceed the 30 s for which a take waits */
+    ANSWER_MS        = 45000, /* must exceed the wait of a take */
     RETRY_S          = 1,
     REPORT_RETRIES   = 10, /* of a result, while no broker answers */
     FORM_BYTES       = 4096,
@@ -160,8 +163,7 @@ make_group(const struct worker *w, const char *start)
     struct str                 answer;
     struct view                defined;
     enum hearsay_status        s = post_filters(w, start, filters, 0, &answer);
-    bool                       was_refused =
-        last > 0 && s == HEARSAY_REFUSED && strstr(hearsay_text(w->h), "(other_topic)");
+    bool was_refused = last > 0 && s == HEARSAY_REFUSED && cli_has_code(w->h, "other_topic");
     if (was_refused)
         s = post_filters(w, start, filters, last, &answer);
     if (s != HEARSAY_OK) {
@@ -331,6 +333,7 @@ run_take_loop(struct worker *w)
     struct str answer;
     for (;;) {
         char address[LOCAL_ADDRESS_BYTES], form[FORM_BYTES];
+        fitness_review_broker(w->h);
         while (!local_connect(w->h, address))
             sleep(RETRY_S);
         snprintf(form, sizeof form, TAKE_FORM "&own_address=%s", address);
