@@ -3,34 +3,40 @@
 
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
+/** @import {Causes} from "./causes.js" */
 /** @import {Publisher} from "./publisher.js" */
-import {checkTimeout} from "./brokers.js";
 import {describe, FinalFailure, HearsayError} from "./errors.js";
 import {subscribe} from "./reader.js";
-import {Scope} from "./scope.js";
+import {onAbort, Scope} from "./scope.js";
+import {checkTimeout, Timer} from "./time.js";
 import {Message, randomId} from "./wire.js";
 import {Worker} from "./worker.js";
 
-const LINGER_MS = 100; // an idle inbox stays open for the next request, but must not keep a program from ending
+const LINGER_MS = 100; // an idle inbox stays open for the next request, but fetch() would keep a program from ending
 
-/** One subscription for all replies, because a browser opens only six connections to a broker. */
+/** One subscription for all replies. The time limits of the requests keep the process alive, so the inbox does not. */
 class Inbox {
   scope = new Scope();
   /** @type {Map<string, {resolve: (reply: Message) => void, reject: (error: unknown) => void}>} */
   waiting = new Map();
+  linger = new Timer(() => this.waiting.size === 0 && this.scope.abort(), false);
 
-  /** @param {Brokers} brokers @param {string} topic */
-  constructor(brokers, topic) {
+  /** @param {Brokers} brokers @param {Causes} causes @param {string} topic */
+  constructor(brokers, causes, topic) {
     /** @type {Promise<void>} */
-    this.opened = new Promise(resolve => this.#read(brokers, topic, resolve));
+    this.opened = new Promise(resolve => this.#read(brokers, causes, topic, resolve));
   }
 
-  /** @param {Brokers} brokers @param {string} topic @param {() => void} onOpen */
-  async #read(brokers, topic, onOpen) {
+  /** @param {Brokers} brokers @param {Causes} causes @param {string} topic @param {() => void} onOpen */
+  async #read(brokers, causes, topic, onOpen) {
     try {
-      for await (const line of subscribe(brokers, topic, {signal: this.scope.signal})) {
+      for await (const lines of subscribe(brokers, topic, {signal: this.scope, isBackground: true})) {
         onOpen();
-        this.waiting.get(line.meta?.["correlation-data"])?.resolve(new Message(line));
+        for (const line of lines) {
+          const request = this.waiting.get(line.meta?.["correlation-data"]);
+          if (request) causes.noteRead(this, line.cursor, line.lamport);
+          request?.resolve(new Message(line));
+        }
       }
     } catch (error) {
       this.scope.abort();
@@ -42,14 +48,18 @@ class Inbox {
 
 export class Requests {
   #brokers;
+  #causes;
   #publisher;
   #replyTopic;
+  #idPrefix = randomId();
+  #idCount = 0;
   /** @type {Inbox | undefined} */
   #inbox;
 
-  /** @param {Brokers} brokers @param {Publisher} publisher */
-  constructor(brokers, publisher, replies = "replies") {
+  /** @param {Brokers} brokers @param {Causes} causes @param {Publisher} publisher */
+  constructor(brokers, causes, publisher, replies = "replies") {
     this.#brokers = brokers;
+    this.#causes = causes;
     this.#publisher = publisher;
     this.#replyTopic = `${replies}/${randomId()}`;
   }
@@ -57,43 +67,38 @@ export class Requests {
   /** @type {api.Client["request"]} */
   async request(topic, body, {timeout = this.#brokers.timeout, type, meta, signal} = {}) {
     checkTimeout(timeout);
-    const id = randomId();
+    const id = this.#idPrefix + this.#idCount++;
     const expire = timeout < Infinity ? `${Math.ceil(timeout / 1000)}s` : undefined;
     meta = {...meta, "response-topic": this.#replyTopic, "correlation-data": id};
-    const scope = new Scope(signal);
-    scope.limit(timeout);
+    if (!this.#inbox || this.#inbox.scope.aborted)
+      this.#inbox = new Inbox(this.#brokers, this.#causes, this.#replyTopic);
+    const inbox = this.#inbox;
+    const scope = new Scope(signal).limit(timeout);
     try {
-      const reply = await this.#exchange(id, {topic, body, type, meta, expire}, scope);
+      /** @type {Message} */
+      const reply = await new Promise((resolve, reject) => {
+        inbox.waiting.set(id, {resolve, reject});
+        onAbort(scope, () => reject(scope.reason));
+        inbox.opened.then(() => this.#publisher.publish({topic, body, type, meta, expire}, scope)).catch(reject);
+      });
+      scope.listeners.clear(); // a reply may overtake its request's receipt, and aborting that publish would leave the broker
       if (!("error" in reply.meta)) return reply;
       throw new HearsayError("request_failed", `the server of "${topic}" has failed: ${reply.text}`);
     } catch (error) {
-      if (signal?.aborted || !scope.signal.aborted) throw error;
+      if (signal?.aborted || !scope.aborted) throw error;
       const advice = `Check that a program serves this topic, and may publish to ${this.#replyTopic}`;
       throw new HearsayError("no_reply", `no reply from "${topic}" within ${timeout} ms. ${advice}`);
     } finally {
       scope.abort();
+      inbox.waiting.delete(id);
+      if (inbox.waiting.size === 0) inbox.linger.start(LINGER_MS);
     }
   }
 
-  /** @param {string} id @param {api.Draft} draft @param {Scope} scope @returns {Promise<Message>} */
-  #exchange(id, draft, scope) {
-    if (!this.#inbox || this.#inbox.scope.signal.aborted) this.#inbox = new Inbox(this.#brokers, this.#replyTopic);
-    const inbox = this.#inbox;
-    inbox.scope.limit(Infinity);
-    const reply = new Promise((resolve, reject) => {
-      inbox.waiting.set(id, {resolve, reject});
-      inbox.opened.then(() => this.#publisher.publish([draft], scope.signal)).catch(reject);
-    });
-    return scope.race(reply).finally(() => {
-      inbox.waiting.delete(id);
-      if (inbox.waiting.size === 0) inbox.scope.limit(LINGER_MS);
-    });
-  }
-
   /** @type {api.Client["serve"]} */
-  async serve(filter, handler, {group = groupOf(filter), concurrency, signal} = {}) {
-    const worker = new Worker(this.#brokers, group, request => this.#reply(request, handler));
-    await worker.run({topic: filter, start: "1m", lease: "5s", concurrency, signal});
+  async serve(filter, handler, {group = groupOf(filter), concurrency, jobTimeout, stopTimeout, signal} = {}) {
+    const options = {topic: filter, start: "1m", lease: "5s", concurrency, jobTimeout, stopTimeout, signal};
+    await new Worker(this.#brokers, group, request => this.#reply(request, handler), options).run();
   }
 
   /** @param {api.Job} request @param {(request: api.Job) => unknown} handler */
@@ -106,15 +111,15 @@ export class Requests {
     try {
       body = (await handler(request)) ?? null;
     } catch (cause) {
-      request.signal.throwIfAborted();
+      if (request.signal.aborted) throw request.signal.reason;
       this.#brokers.report(new Error(`request ${request.id} has failed`, {cause}));
       body = describe(cause);
       meta.error = "1";
     }
-    await this.#publisher.publish([{topic, body, meta, expire: "1m"}]).catch(async error => {
+    await this.#publisher.publish({topic, body, meta, expire: "1m"}).catch(async error => {
       if (error.code === "unavailable") throw error;
       const failure = {topic, body: describe(error), meta: {...meta, error: "1"}, expire: "1m"};
-      await this.#publisher.publish([failure]).catch(this.#brokers.report);
+      await this.#publisher.publish(failure).catch(cause => this.#brokers.report(cause));
       // Another attempt would repeat the handler's effects, only to be refused again.
       throw new FinalFailure(describe(error));
     });

@@ -1,61 +1,73 @@
-// Timeouts and cancellation. AbortSignal.any() would be shorter, but in Node.js 20 it leaks with a long-lived parent.
+// Cancellation. In Node.js, aborting an AbortController costs more than a whole publish, and AbortSignal.any() leaks
+// with a long-lived parent, so the client has a lighter signal of its own.
+
+import {Timer} from "./time.js";
+
+/** @typedef {AbortSignal | Scope} Signal */
 
 /**
- * The open scopes of each signal share one listener, because Node.js warns about more than ten.
- * @type {WeakMap<AbortSignal, Set<Scope>>}
+ * The listeners of each AbortSignal share one real listener, because Node.js warns about more than ten.
+ * @type {WeakMap<AbortSignal, Scope>}
  */
-const children = new WeakMap();
+const scopes = new WeakMap();
+const ignore = () => {};
 
-/** A controller that also aborts with its parent, or after a time. Its owner has to call abort() in the end. */
-export class Scope extends AbortController {
-  #siblings;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+/** A signal that also aborts with its parent, or after a time. Its owner has to call abort() in the end. */
+export class Scope {
+  aborted = false;
+  /** @type {unknown} */
+  reason;
+  /** @type {Set<() => void>} */
+  listeners = new Set();
+  #leaveParent = ignore;
+  /** @type {Timer | undefined} */
   #timer;
 
-  /** @param {AbortSignal} [parent] */
+  /** @param {Signal} [parent] */
   constructor(parent) {
-    super();
-    if (parent?.aborted) this.abort(parent.reason);
-    else if (parent) this.#siblings = childrenOf(parent).add(this);
+    this.#leaveParent = onAbort(parent, () => this.abort(parent?.reason));
   }
 
-  /** Replaces the time limit. Timers cannot exceed 24 days, so more means no limit. @param {number} ms */
+  /** Aborts the scope after this time, unless an earlier limit does. @param {number} ms */
   limit(ms) {
-    clearTimeout(this.#timer);
-    if (ms >= 2 ** 31 || this.signal.aborted) return;
-    this.#timer = setTimeout(() => this.abort(new Error(`no answer within ${Math.round(ms)} ms`)), ms);
-  }
-
-  /** Waits for the promise, but rejects when the scope aborts. @template T @param {T | Promise<T>} promise */
-  race(promise) {
-    /** @type {Promise<never>} */
-    const aborted = new Promise((_, reject) => {
-      this.signal.throwIfAborted();
-      this.signal.addEventListener("abort", () => reject(this.signal.reason));
-    });
-    return Promise.race([aborted, promise]);
+    if (this.aborted || this.#timer?.isRunning) return this;
+    this.#timer = new Timer(() => this.abort(new Error(`no answer within ${Math.round(ms)} ms`))).start(ms);
+    return this;
   }
 
   /** @param {unknown} [reason] */
   abort(reason) {
-    clearTimeout(this.#timer);
-    this.#siblings?.delete(this);
-    super.abort(reason);
+    if (this.aborted) return;
+    this.aborted = true;
+    this.reason = reason;
+    this.#timer?.stop();
+    this.#leaveParent();
+    for (const listener of this.listeners) listener();
+    this.listeners.clear();
   }
 }
 
-/** @param {AbortSignal} parent */
-function childrenOf(parent) {
-  const scopes = children.get(parent) ?? new Set();
-  if (!children.has(parent)) parent.addEventListener("abort", () => scopes.forEach(s => s.abort(parent.reason)));
-  children.set(parent, scopes);
-  return scopes;
+/**
+ * Calls the listener when the signal aborts, or at once if it has. Returns a function that removes the listener.
+ * @param {Signal | undefined} signal @param {() => void} listener @returns {() => void}
+ */
+export function onAbort(signal, listener) {
+  if (signal?.aborted) listener();
+  if (!signal || signal.aborted) return ignore;
+  const {listeners} = signal instanceof Scope ? signal : scopeOf(signal);
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
 }
 
-/** Resolves after the time, or earlier if the signal aborts. @param {number} ms @param {AbortSignal} [signal] */
-export async function sleep(ms, signal) {
-  if (signal?.aborted) return;
-  const scope = new Scope(signal);
-  scope.limit(ms);
-  await new Promise(resolve => scope.signal.addEventListener("abort", resolve));
+/** @param {AbortSignal} signal */
+function scopeOf(signal) {
+  const scope = scopes.get(signal) ?? new Scope();
+  if (!scopes.has(signal)) signal.addEventListener("abort", () => scope.abort(signal.reason));
+  scopes.set(signal, scope);
+  return scope;
+}
+
+/** Resolves after the time, or earlier if the signal aborts. @param {number} ms @param {Signal} [signal] */
+export function sleep(ms, signal) {
+  return new Promise(resolve => onAbort(new Scope(signal).limit(ms), () => resolve(undefined)));
 }

@@ -2,7 +2,7 @@
 
 /** @import * as api from "./api.js" */
 
-const NOT_JSON = [Blob, Promise, Map, Set]; // JSON.stringify() turns these into {}
+const NOT_JSON = ["Undefined", "Blob", "File", "Promise", "Map", "Set"]; // JSON.stringify() loses their content
 
 /** @implements {api.Message} */
 export class Message {
@@ -51,24 +51,62 @@ export function encodeDuration(duration) {
   return typeof duration === "number" ? `${Math.round(duration)}ms` : duration;
 }
 
-/** Returns a line for POST /topics. @param {api.Draft} draft @param {string} [key] @param {string} [after] */
-export function encodeDraft({topic, body, acks, retain, type, meta, expire, delay}, key, after) {
-  /** @type {Record<string, unknown>} */
-  const line = {topic, key, acks, retain, type, meta, after};
-  line.expire = encodeDuration(expire);
-  line.delay = encodeDuration(delay || undefined);
-  if (body instanceof ArrayBuffer) body = new Uint8Array(body);
+/** @param {api.Duration | Date} [time] an instant, or how long ago */
+export function encodeTime(time) {
+  return typeof time === "object" && time !== null ? time.toISOString() : encodeDuration(time);
+}
+
+/**
+ * Returns a line for POST /topics without its closing brace, since each attempt adds its own key and cursor.
+ * @param {api.Draft} draft
+ */
+export function encodeDraft({topic, body, acks, retain, type, meta, expire, delay}) {
+  let text;
+  let base64;
   if (typeof body === "string") {
-    line.body = body;
+    text = body;
   } else if (ArrayBuffer.isView(body)) {
-    line.body_base64 = toBase64(new Uint8Array(body.buffer, body.byteOffset, body.byteLength));
-  } else if (body === undefined || NOT_JSON.some(kind => body instanceof kind)) {
+    base64 = toBase64(new Uint8Array(body.buffer, body.byteOffset, body.byteLength));
+  } else if (kindOf(body) === "ArrayBuffer") {
+    base64 = toBase64(new Uint8Array(/** @type {ArrayBuffer} */ (body)));
+  } else if (NOT_JSON.includes(kindOf(body))) {
     throw new TypeError(`the body for ${topic} is ${body}: pass a string, a Uint8Array, or a value for JSON`);
   } else {
-    line.body = JSON.stringify(body);
-    line.type ??= "application/json";
+    text = JSON.stringify(body);
+    type ??= "application/json";
   }
-  return JSON.stringify(line) + "\n";
+  [expire, delay] = [encodeDuration(expire), encodeDuration(delay || undefined)];
+  return JSON.stringify({topic, acks, retain, type, meta, expire, delay, body: text, body_base64: base64}).slice(0, -1);
+}
+
+/** Unlike `instanceof`, this works for the values of another realm, as in Jest. @param {unknown} value */
+function kindOf(value) {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+/** @param {any} line a group as the broker sends it @returns {api.Group} */
+export function decodeGroup(line) {
+  return {
+    name: line.group,
+    topics: line.topics ?? [line.topic],
+    paused: line.paused ?? false,
+    lease: line.lease_ms,
+    retry: line.retry_ms,
+    attempts: line.attempts,
+    inFlight: line.in_flight,
+    perWorker: line.per_worker,
+    orderedBy: line.ordered_by,
+    backlog: line.backlog ?? 0,
+    waiting: line.waiting ?? 0,
+    leased: line.leased ?? 0,
+    retrying: line.retrying ?? 0,
+    dead: line.dead ?? 0,
+    removed: line.removed ?? 0,
+    deadRemoved: line.dead_removed ?? 0,
+    oldest: line.oldest ? new Date(line.oldest) : undefined,
+    counting: line.counting ?? line.backlog === undefined,
+    warnings: line.warnings ?? [],
+  };
 }
 
 /** URLSearchParams would turn a space into "+", which is a wildcard. @param {Record<string, any>} parameters */

@@ -1,113 +1,221 @@
-// Takes the jobs of a work group, extends their leases while they run, and reports their results.
+// Takes the jobs of a work group, runs their handlers, and drains when it is stopped.
+//
+// A worker has `concurrency` slots. A job holds one from its take until its result is settled, and the one taker asks
+// for as many jobs as there are free slots. An aborted take would strand the jobs of its answer, so takes are short, and
+// a stop awaits the last one and gives its jobs back.
 
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
-import {describe, FinalFailure, HearsayError, RetryLater} from "./errors.js";
-import {Scope, sleep} from "./scope.js";
-import {encodeDuration, encodeForm, Message} from "./wire.js";
+import {Attempts} from "./attempts.js";
+import {describe, describeWithType, FinalFailure, RetryLater} from "./errors.js";
+import {declareGroup, encodeGroup} from "./groups.js";
+import {Job, Lease} from "./job.js";
+import {Keeper} from "./keeper.js";
+import {onAbort, Scope, sleep} from "./scope.js";
+import {Settler} from "./settler.js";
+import {checkTimeout, now, Timer} from "./time.js";
+import {encodeDuration, encodeForm} from "./wire.js";
 
+const TAKE_WAIT_S = 2;
+const TAKE_LIMIT_MAX = 1000;
+const DRAIN_MS = 2800; // how long a stopped worker waits for its brokers after its last handler
+const GIVE_BACK_MS = 1200; // the same after stopTimeout; longer than the take of a worker with a short stopTimeout
 const SLOW_MS = 1000; // a result that takes this long may have met a slow disk
-const TAKE_WAIT_S = 10;
-const LEASE_MS_MIN = 100;
-
-/** @typedef {{id: string, lease_token: string}} Lease */
+const STARTING_MS = 10; // handlers that block for longer take turns with the extensions and results
+const GIVE_BACK = "later&delay=0s";
+const FOR_JOBS = "?for=jobs";
 
 export class Worker {
   #brokers;
   #path;
   #handler;
-  /** The group's lease, once a job has run long enough to need it. @type {number | undefined} */
-  #leaseMs;
+  #options;
+  #settler;
+  #keeper;
+  /** Aborts at a stop, or with the error that ends the worker. */
+  #stopping = new Scope();
+  /** Aborts when the drain is over, and ends all requests. */
+  #cutoff = new Scope();
+  /** Aborts when the worker no longer waits for its last take. */
+  #takeCutoff = new Scope(this.#cutoff);
+  #stopTimer = new Timer(() => this.#giveAllBack());
+  #busySlots = 0;
+  #wasSlow = false;
+  /** Wakes run() when a slot has become free. @type {((value?: unknown) => void) | undefined} */
+  #wake;
 
-  /** @param {Brokers} brokers @param {string} group @param {(job: api.Job) => unknown} handler */
-  constructor(brokers, group, handler) {
+  /** @param {Brokers} brokers @param {string} group @param {(job: api.Job) => unknown} handler @param {api.WorkOptions} options */
+  constructor(brokers, group, handler, options) {
     if (typeof handler !== "function") throw new TypeError("pass the handler as the second argument");
     this.#brokers = brokers;
     this.#path = `/groups/${encodeURIComponent(group)}`;
     this.#handler = handler;
+    this.#options = options;
+    this.#settler = new Settler(brokers, this.#path, this.#cutoff);
+    this.#keeper = new Keeper(brokers, this.#path, this.#settler, this.#cutoff);
   }
 
-  /** Runs until the signal aborts or a broker refuses, and waits for the last jobs. @param {api.WorkOptions} options */
-  async run({concurrency = 1, signal, topic, start, lease, retry, attempts, orderedBy}) {
+  /** Runs until the signal aborts or a broker refuses, and then drains. */
+  async run() {
+    const {concurrency = 1, signal, jobTimeout, stopTimeout} = this.#options;
     if (!(concurrency >= 1)) throw new RangeError(`concurrency is ${concurrency}, but has to be at least 1`);
-    [start, lease, retry] = [start, lease, retry].map(encodeDuration);
-    const body = encodeForm({topic, start, lease, retry, attempts, ordered_by: orderedBy});
-    const scope = new Scope(signal);
-    const stop = scope.abort.bind(scope);
-    if (body) await this.#declareGroup(body, scope.signal).catch(stop);
-    await Promise.all(Array.from({length: concurrency}, () => this.#takeJobs(scope.signal).catch(stop)));
-    if (!signal?.aborted) throw scope.signal.reason;
+    if (jobTimeout !== undefined) checkTimeout(jobTimeout, "jobTimeout");
+    if (stopTimeout !== undefined && stopTimeout !== 0) checkTimeout(stopTimeout, "stopTimeout");
+    const forget = onAbort(signal, () => this.#stop(signal?.reason));
+    await this.#takeJobs(Math.floor(concurrency)).catch(error => this.#stop(error));
+    while (this.#busySlots > 0) await new Promise(resolve => (this.#wake = resolve));
+    await this.#keeper.learning;
+    forget();
+    this.#stopTimer.stop();
+    this.#keeper.stop();
+    this.#cutoff.abort();
+    if (!signal?.aborted) throw this.#stopping.reason;
   }
 
-  /** @param {string} body @param {AbortSignal} stopping */
-  async #declareGroup(body, stopping) {
-    const topic = (await this.#brokers.call({path: this.#path, body}, stopping))?.only_topic;
-    const advice = "remove it first, or choose another name";
-    if (topic)
-      throw new HearsayError("other_topic", `this group has only the topic ${topic}: ${advice}`, {status: 409});
-  }
+  /** @param {number} slots */
+  async #takeJobs(slots) {
+    const brokers = this.#brokers;
+    const stopping = this.#stopping;
+    const form = encodeGroup(this.#options);
+    const waitS = (this.#options.stopTimeout ?? Infinity) < TAKE_WAIT_S * 1000 ? 1 : TAKE_WAIT_S;
+    const attempts = new Attempts(brokers, stopping);
+    /** The broker that last had the group, and whether no request has failed since. */
+    let known = {index: -1, isCurrent: false};
+    const declare = async () => {
+      const declaring = new Attempts(brokers, stopping);
+      await declareGroup(declaring, this.#path, form);
+      known = {index: declaring.exchange?.index ?? -1, isCurrent: true};
+    };
+    if (form) await declare();
 
-  /** @param {AbortSignal} stopping */
-  async #takeJobs(stopping) {
-    const take = {path: `${this.#path}/take`, body: `wait=${TAKE_WAIT_S}`, waitMs: TAKE_WAIT_S * 1000};
     while (!stopping.aborted) {
-      const answer = await this.#brokers.call(take, stopping);
-      if (!answer) await this.#leaveUnfitBroker(stopping);
-      for (const line of answer?.messages ?? []) await this.#runJob(line, stopping);
+      if (this.#busySlots >= slots) {
+        await new Promise(resolve => (this.#wake = resolve));
+        continue;
+      }
+      const {index} = brokers;
+      const body = `wait=${waitS}&limit=${Math.min(slots - this.#busySlots, TAKE_LIMIT_MAX)}`;
+      let answer;
+      try {
+        answer = await attempts.ask(
+          {path: `${this.#path}/take`, body, waitMs: waitS * 1000, readiness: FOR_JOBS},
+          this.#takeCutoff,
+        );
+      } catch (/** @type {any} */ error) {
+        const lacksGroup = error?.code === "no_group";
+        const canDeclare = lacksGroup && Boolean(this.#options.topic);
+        // The group has been removed. A worker that cannot declare it waits for the broker that had it, until then.
+        if (lacksGroup && index === known.index && (known.isCurrent || !canDeclare)) throw error;
+        known.isCurrent = false;
+        attempts.waitsForGroup = known.index >= 0;
+        await (canDeclare ? declare() : attempts.recover(error));
+        continue;
+      }
+      known = {index, isCurrent: true};
+      attempts.reset();
+      await this.#startJobs(answer?.messages ?? []);
+      if (!answer || this.#wasSlow) await brokers.leaveIfUnready(brokers.index, stopping, {query: FOR_JOBS});
+      this.#wasSlow = false;
     }
   }
 
-  /** @param {AbortSignal} stopping */
-  async #leaveUnfitBroker(stopping) {
-    await this.#brokers.leaveIfUnready(this.#brokers.index, stopping, undefined, "?for=jobs");
-  }
-
-  /** @param {any} line @param {AbortSignal} stopping */
-  async #runJob(line, stopping) {
-    const lease = {id: line.id, lease_token: line.lease_token};
-    const wanted = new Scope(stopping);
-    const running = new Scope();
-    this.#keepLease(lease, running.signal).catch(error => {
-      if (!running.signal.aborted) this.#leaseMs = undefined; // somebody may have shortened the lease
-      wanted.abort(error);
-    });
-    const job = Object.assign(new Message(line), {attempt: line.attempt, signal: wanted.signal});
-    const {verb, ...details} = await this.#handle(job).finally(() => running.abort());
-    wanted.abort();
-    const settlingBegan = performance.now();
-    try {
-      // Even after the loss of the lease, "done" may still count.
-      const call = {path: `${this.#path}/${verb}`, body: encodeForm({...lease, ...details})};
-      await this.#brokers.call(call, undefined, this.#brokers.timeout);
-    } catch (error) {
-      this.#leaseMs = undefined;
-      this.#brokers.report(new Error(`job ${job.id} may run again: ${describe(error)}`));
+  /** @param {any[]} lines */
+  async #startJobs(lines) {
+    let yieldedAt = now();
+    const leases = lines.map(line => new Lease(line, yieldedAt));
+    this.#busySlots += leases.length;
+    for (const lease of leases) this.#keeper.add(lease);
+    for (const lease of leases) {
+      if (lease !== leases[0] && now() - yieldedAt > STARTING_MS) {
+        await sleep(1);
+        yieldedAt = now();
+      }
+      if (this.#stopping.aborted || lease.isAborted) this.#settle(lease, GIVE_BACK);
+      else this.#runJob(lease);
     }
-    if (performance.now() - settlingBegan >= SLOW_MS && !stopping.aborted) await this.#leaveUnfitBroker(stopping);
   }
 
-  /** Runs the handler, and returns how to settle the job. @param {api.Job} job */
-  async #handle(job) {
+  /** @param {Lease} lease */
+  async #runJob(lease) {
+    const {jobTimeout} = this.#options;
+    lease.state = "running";
+    if (jobTimeout !== undefined) lease.timeLimit = new Timer(() => this.#onJobTimeout(lease)).start(jobTimeout);
     try {
-      await this.#handler(job);
-      return {verb: "done"};
+      const job = new Job(lease, this.#stopping);
+      await this.#handler(/** @type {Job & api.Job} */ (job));
+      this.#settle(lease, "done");
     } catch (cause) {
-      if (cause instanceof RetryLater) return {verb: "later", delay: encodeDuration(cause.delay)};
-      const isFinal = cause instanceof FinalFailure;
-      if (job.signal.aborted && !isFinal) return {verb: "later", delay: "0s"};
-      this.#brokers.report(new Error(`job ${job.id} has failed in attempt ${job.attempt}`, {cause}));
-      return {verb: "fail", reason: describe(cause), final: Number(isFinal)};
+      if (lease.state === "running") this.#settle(lease, this.#judge(lease, cause));
     }
   }
 
-  /** Extends the lease until `ended` aborts or the lease is lost. @param {Lease} lease @param {AbortSignal} ended */
-  async #keepLease(lease, ended) {
-    const extend = {path: `${this.#path}/extend`, body: encodeForm(lease)};
-    for (;;) {
-      await sleep((this.#leaseMs ?? LEASE_MS_MIN) / 3, ended);
-      if (ended.aborted) return;
-      await this.#brokers.call(extend, ended);
-      this.#leaseMs ??= (await this.#brokers.call({path: this.#path}, ended)).lease_ms;
+  /** Nothing can end a handler, so it loses its slot and its result. @param {Lease} lease */
+  #onJobTimeout(lease) {
+    const error = new Error(`the job has run for longer than its jobTimeout of ${this.#options.jobTimeout} ms`);
+    error.name = "TimeoutError";
+    lease.abort(error);
+    this.#settle(lease, this.#fail(lease, error));
+  }
+
+  /** Returns how to settle a job whose handler has thrown. @param {Lease} lease @param {unknown} cause */
+  #judge(lease, cause) {
+    try {
+      if (cause instanceof FinalFailure) return `${this.#fail(lease, cause)}&final=1`;
+      if (cause instanceof RetryLater)
+        return cause.delay === undefined ? "later" : `later&${encodeForm({delay: encodeDuration(cause.delay)})}`;
+    } catch {
+      // A revoked Proxy throws even when it is examined. It is an ordinary failure.
     }
+    return lease.isAborted ? GIVE_BACK : this.#fail(lease, cause);
+  }
+
+  /** @param {Lease} lease @param {unknown} cause */
+  #fail({line}, cause) {
+    this.#brokers.report(new Error(`job ${line.id} has failed in attempt ${line.attempt}`, {cause}));
+    return `fail&${encodeForm({reason: describeWithType(cause)})}`;
+  }
+
+  /** Even after the loss of its lease, a job's result may still count. @param {Lease} lease @param {string} action */
+  #settle(lease, action) {
+    if (lease.state === "over") return;
+    const {id, lease_token: token} = lease.line;
+    const sentAt = now();
+    this.#keeper.remove(lease);
+    lease.state = "over";
+    lease.timeLimit?.stop();
+    lease.abort();
+    this.#limitDrain();
+    const onResult = (/** @type {unknown} */ error) => {
+      if (error) this.#brokers.report(new Error(`job ${id} may run again: ${describe(error)}`));
+      if (error) this.#keeper.doubt();
+      this.#wasSlow ||= now() - sentAt >= SLOW_MS;
+      this.#busySlots--;
+      this.#wake?.();
+    };
+    this.#settler.add(action, {id, token, onResult});
+  }
+
+  /** @param {unknown} reason */
+  #stop(reason) {
+    if (this.#stopping.aborted) return;
+    const {stopTimeout} = this.#options;
+    this.#stopping.abort(reason);
+    this.#takeCutoff.limit(DRAIN_MS);
+    if (stopTimeout !== undefined) this.#stopTimer.start(stopTimeout);
+    for (const lease of this.#keeper.leases) lease.abort(reason);
+    this.#limitDrain();
+    this.#wake?.();
+  }
+
+  /** With a stopTimeout, the results may use the rest of that time to reach a broker. */
+  #limitDrain() {
+    if (!this.#stopping.aborted || this.#keeper.leases.size > 0 || this.#options.stopTimeout !== undefined) return;
+    this.#settler.timeout = Math.min(this.#settler.timeout, DRAIN_MS);
+    this.#cutoff.limit(DRAIN_MS);
+  }
+
+  #giveAllBack() {
+    this.#cutoff.limit(GIVE_BACK_MS);
+    for (const lease of this.#keeper.leases) this.#settle(lease, GIVE_BACK);
   }
 }

@@ -1,0 +1,270 @@
+// The interface of the package. The modules beside this file take their types from it, so tsc checks that they agree.
+
+/** Milliseconds, or a text such as "10m". */
+export type Duration = number | string;
+
+/** A string is sent as UTF-8, an ArrayBuffer or a view of one as it is, and everything else as JSON. */
+export type Body = string | number | boolean | object | null;
+
+export interface ClientOptions {
+  user?: string;
+  password?: string;
+  /** A user's secret or a JSON Web Token. The client calls a function again when a broker refuses its last result. */
+  token?: string | (() => string | Promise<string>);
+  /** Milliseconds for which the client tries to finish a call or to settle a job; 30,000 by default. */
+  timeout?: number;
+  /** The topic below which replies to requests arrive; "replies" by default. */
+  replies?: string;
+  /** Gets the errors that the client recovers from, such as a lost broker. By default, they go to the console. */
+  onError?: (error: Error) => void;
+  /** Carries all requests, for example to present a client certificate. It costs more than the default in Node.js. */
+  fetch?: (url: string, init: RequestInit) => Promise<Response>;
+}
+
+export interface Abortable {
+  /** Rejects a call with its reason. Iterators end without an error, and so do workers, after they have drained. */
+  signal?: AbortSignal;
+}
+
+export interface PublishOptions {
+  /** Makes the publish safe to repeat, also after a restart of your program. The default is a random key. */
+  key?: string;
+  /** How many brokers must have the message on disk; 1 by default. */
+  acks?: number | "majority" | "all";
+  /** Makes the message the topic's retained value. An empty body clears that value. */
+  retain?: boolean;
+  /** The content type. */
+  type?: string;
+  meta?: Record<string, string>;
+  /** The lifetime of the message, in whole seconds. */
+  expire?: Duration;
+  delay?: Duration;
+}
+
+/** A message that is to be published. */
+export interface Draft extends PublishOptions {
+  topic: string;
+  body: Body;
+}
+
+export interface Receipt {
+  /** Absent if the message was delivered without being stored. */
+  id?: string;
+  copies: number;
+  cursor: string;
+  /** False if the broker lacked this client's previous message, so that readers may get the two out of order. */
+  causal: boolean;
+  /** The broker knew the key, and has stored nothing new. */
+  duplicate?: boolean;
+  /** When a delayed message will be published, such as "2026-01-02T15:04:05.000Z". */
+  due?: string;
+}
+
+export interface Message {
+  /** Absent if the message is not stored. */
+  readonly id?: string;
+  readonly topic: string;
+  readonly bytes: Uint8Array;
+  /** The body as UTF-8, with U+FFFD for invalid bytes. */
+  readonly text: string;
+  json<T = any>(): T;
+  readonly time: Date;
+  readonly type?: string;
+  readonly encoding?: string;
+  readonly meta: Record<string, string>;
+  readonly retain: boolean;
+  /** The message is retained, but has lost against one that came earlier. */
+  readonly outranked: boolean;
+  /** The message has arrived after one that may depend on it. */
+  readonly late: boolean;
+  /** How many messages of live topics the broker has dropped before this one. */
+  readonly lost: number;
+  /** Equal for both copies of a publish that was repeated on the other side of a partition. */
+  readonly keyHash?: string;
+  /** The publisher's login, if the topic has `sender = yes`. */
+  readonly sender?: string;
+  /** follow() and read() continue after this message if you pass them this cursor.
+   * follow() and retained() always set it, and read() does for at least its last message. */
+  readonly cursor?: string;
+}
+
+export interface Job extends Message {
+  /** Counts from 1. */
+  readonly attempt: number;
+  /** Aborts when the worker is stopped, the lease is lost or the time is up. A long job may then give up by throwing. */
+  readonly signal: AbortSignal;
+  /** The worker has been stopped, and waits for this job. */
+  readonly stopping?: boolean;
+}
+
+/** The messages `stream-from` to `stream-to` were removed or lost before the reader got them. */
+export interface Gap {
+  stream: string;
+  from: number;
+  to: number;
+  /** Continues after the gap. */
+  cursor: string;
+}
+
+export interface FollowOptions extends Abortable {
+  /** The cursor of a message, or "earliest". A cursor overrides `since` and `last`. */
+  cursor?: string;
+  /** Begins this long ago, or at this time. */
+  since?: Duration | Date;
+  /** Begins with this many stored messages. */
+  last?: number;
+  /** Without this function, a gap ends the iteration with an error. */
+  onGap?: (gap: Gap) => unknown;
+  /**
+   * Gets the cursor when it has moved without a message, and you have handled all earlier messages. Save it like a
+   * message's cursor: on a quiet topic, an older one would end in a gap once retention has passed it.
+   */
+  onProgress?: (cursor: string) => unknown;
+}
+
+export interface ReadOptions extends Omit<FollowOptions, "last" | "onProgress"> {
+  /** Ends this long ago, or before this time. */
+  until?: Duration | Date;
+  /** Reads only this many messages from the end of the range. */
+  last?: number;
+}
+
+export interface Update {
+  /** The retained message of each topic. The watch may reuse this map for its next update. */
+  values: ReadonlyMap<string, Message>;
+  /** The topics that were set or cleared since the previous update. */
+  changed: string[];
+}
+
+export interface GroupOptions extends Abortable {
+  /** Creates the group with these filters, unless it exists. */
+  topic?: string | string[];
+  /** Where a new group begins: "latest" by default, "earliest", this long ago, or at this time. */
+  start?: Duration | Date;
+  /** The time after which the jobs of a lost worker run again. */
+  lease?: Duration;
+  /** The delay before the second attempt. */
+  retry?: Duration;
+  attempts?: number;
+  /** Keeps jobs in order if their topics share this many levels. */
+  orderedBy?: number;
+  /** The most jobs that all workers together hold; 1000 by default. */
+  inFlight?: number;
+  /** The same for one connection; by default there is no limit. */
+  perWorker?: number;
+  /** Raises an alarm for new dead letters. */
+  alarmDead?: boolean;
+  /** Raises an alarm when a job has waited this long. */
+  alarmAfter?: Duration;
+}
+
+/** A group's settings and figures. The figures describe the whole cluster, and lag by a second or two. */
+export interface Group {
+  name: string;
+  topics: string[];
+  paused: boolean;
+  /** Milliseconds. */
+  lease: number;
+  /** Milliseconds. */
+  retry: number;
+  attempts: number;
+  inFlight: number;
+  perWorker: number;
+  orderedBy: number;
+  /** The unfinished jobs: the sum of `waiting`, `leased` and `retrying`. */
+  backlog: number;
+  waiting: number;
+  leased: number;
+  retrying: number;
+  /** The dead letters that nobody has retried. */
+  dead: number;
+  /** The unfinished jobs that were lost to retention, expiry or deletion. */
+  removed: number;
+  /** The dead letters that were lost before anybody retried them. */
+  deadRemoved: number;
+  /** When the oldest unfinished job was published. */
+  oldest?: Date;
+  /** The figures are still incomplete, as they are in a new group. */
+  counting: boolean;
+  warnings: {code: string; text: string}[];
+}
+
+export interface WorkOptions extends GroupOptions {
+  /** How many jobs run at once; 1 by default. */
+  concurrency?: number;
+  /** Milliseconds after which a job fails, its signal aborts, and its slot is free. By default, there is no limit. */
+  jobTimeout?: number;
+  /** Milliseconds after a stop at which running jobs go back without costing an attempt. By default, the worker waits. */
+  stopTimeout?: number;
+}
+
+export interface RequestOptions extends Abortable, Pick<PublishOptions, "type" | "meta"> {
+  /** Milliseconds; the client's timeout by default. */
+  timeout?: number;
+}
+
+export interface ServeOptions extends Pick<WorkOptions, "concurrency" | "jobTimeout" | "stopTimeout" | "signal"> {
+  /** The work group in which the servers share the requests. By default, its name is derived from the filter. */
+  group?: string;
+}
+
+/** A client of a cluster. The client stays with one broker until that broker fails, and then moves to the next. */
+export class Client {
+  /** @param brokers one or more URLs; "http://127.0.0.1:3000" by default */
+  constructor(brokers?: string | URL | (string | URL)[], options?: ClientOptions);
+  /**
+   * Resolves when the message is stored. If the outcome is unknown, the client repeats the publish with its key.
+   * Messages with the same `acks` are stored in the order of their calls, even if you do not await each.
+   */
+  publish(topic: string, body: Body, options?: PublishOptions & Abortable): Promise<Receipt>;
+  /** Publishes many messages with few requests. A batch is not atomic: see HearsayError.unconfirmed. */
+  publishBatch(drafts: Iterable<Draft>, options?: Abortable): Promise<Receipt[]>;
+  /** Cancels a delayed message by the id of its receipt. Rejects with "not_found" or "too_late" if it is not waiting. */
+  cancelDelayed(id: string, options?: Abortable): Promise<void>;
+  /** Yields each message once, whichever brokers fail. By default, it begins when the iteration reaches a broker. */
+  follow(filter: string | string[], options?: FollowOptions): AsyncGenerator<Message, void>;
+  /** Yields stored messages, by default all of them, and then ends. With `until` or `last`, it reports no gaps. */
+  read(filter: string | string[], options?: ReadOptions): AsyncGenerator<Message, void>;
+  /** Resolves with the topic's retained message, if it has one. */
+  retained(topic: string, options?: Abortable): Promise<Message | undefined>;
+  /** Yields the retained values as soon as all of them are known, and again after each change. */
+  watch(filter: string, options?: Abortable): AsyncGenerator<Update, void>;
+  /**
+   * Runs the group's jobs, and extends their leases. A job is done if the handler returns, and fails if it throws.
+   * When the signal aborts, the worker takes no further job, awaits its handlers, settles their jobs, and resolves.
+   */
+  work(group: string, handler: (job: Job) => unknown, options?: WorkOptions): Promise<void>;
+  /** Publishes a request, and resolves with the first reply. */
+  request(topic: string, body: Body, options?: RequestOptions): Promise<Message>;
+  /** Replies to requests with the handler's result, or with the message of the error that it throws. */
+  serve(filter: string, handler: (request: Job) => unknown, options?: ServeOptions): Promise<void>;
+  /** Creates a work group, or changes the settings that you name. */
+  createGroup(name: string, options?: GroupOptions): Promise<Group>;
+  /** Rejects with "no_group" if there is no such group. */
+  group(name: string, options?: Abortable): Promise<Group>;
+  groups(options?: Abortable): Promise<Group[]>;
+  /** The group hands out no jobs until it is resumed. Workers can still settle theirs. */
+  pauseGroup(name: string, options?: Abortable): Promise<void>;
+  resumeGroup(name: string, options?: Abortable): Promise<void>;
+  /** Removes the group and its progress, which ends its workers with "no_group". */
+  removeGroup(name: string, options?: Abortable): Promise<void>;
+}
+
+export class HearsayError extends Error {
+  constructor(code: string, message: string, details?: {status?: number; cause?: unknown});
+  /** A code of the broker, or "unavailable", "too_few_copies", "gap", "no_reply", "request_failed" or "http_error". */
+  code: string;
+  /** The HTTP status, if a broker has answered. */
+  status?: number;
+  /** The messages of a failed publish that have no receipt. They have their keys, so publishBatch() can repeat them. */
+  unconfirmed: Draft[];
+}
+
+/** A handler throws this error if no retry will help. The job becomes a dead letter at once. */
+export class FinalFailure extends Error {}
+
+/** A handler throws this error to give its job back without counting an attempt. */
+export class RetryLater extends Error {
+  constructor(delay?: Duration);
+  delay?: Duration;
+}
