@@ -33,7 +33,7 @@ def test_the_life_of_a_group(broker, connect):
         shown = groups.show(broker, c.form)
         assert [shown[key] for key in ("lease_ms", "retry_ms", "attempts", "ordered_by")] == [7000, 2000, 3, 2]
         assert (shown["in_flight"], shown["per_worker"], bool(shown["alarm_dead"])) == (9, 4, True)
-        wait_for(lambda: groups.show(broker, c.form)["backlog"] == 1, 30, "the figures")
+        wait_for(lambda: groups.show(broker, c.form).get("backlog") == 1, 30, "the figures")
         group = c.group(c.form).value()
         assert [group[key] for key in ("paused", "backlog", "waiting", "leased", "dead")] == [True, 1, 1, 0, 0]
         assert group["oldest"] and not groups.take(broker, c.form, wait=0)

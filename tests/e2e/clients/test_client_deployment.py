@@ -55,7 +55,8 @@ def terminate(workers):
 
 
 def wait_backlogs_empty(broker):
-    wait_for(lambda: all(groups.show(broker, form)["backlog"] == 0 for form in FORMS), 60, "empty backlogs")
+    """The figures lag, so they only mean something after the workers have begun."""
+    wait_for(lambda: all(groups.show(broker, form).get("backlog") == 0 for form in FORMS), 60, "empty backlogs")
 
 
 @pytest.mark.long
@@ -63,6 +64,8 @@ def test_100_orderly_stops_run_each_of_10000_jobs_once(broker, deploy):
     # Broken if a stop repeats a job, keeps the lease of one, or turns one into a dead letter.
     jobs = [str(number) for number in range(10_000)]
     workers = deploy(jobs, stops=100, concurrency=10)
+    for worker in workers:
+        worker.wait_line(jobs[-1])
     wait_backlogs_empty(broker)
     terminate(workers)
     for worker in workers:
@@ -107,6 +110,9 @@ def test_a_stop_ends_at_its_limit(broker, deploy):
 def test_a_worker_outlives_jobs_that_hang_or_fail(broker, deploy):
     # Broken if a job that hangs takes the worker's only slot for ever, or a dead letter does not say what happened.
     workers = deploy(["hangs", "has a bug", "is fine"], job_timeout=1)
+    for worker in workers:
+        worker.wait_line("is fine")
+    wait_for(lambda: len(broker.read_all("$dead/%23")) >= 2 * len(FORMS), 60, "the dead letters")
     wait_backlogs_empty(broker)
     for worker in workers:
         assert worker.lines() == ["hangs", "has a bug", "is fine"] and worker.process.poll() is None

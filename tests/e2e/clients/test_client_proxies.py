@@ -49,7 +49,7 @@ def restart_in_turn(cluster, programs):
         exercise(programs, broker.start)
         cluster.wait_linked()
     for program in programs:
-        wait_for(lambda: groups.show(broker, program.name)["backlog"] == 0, 60, f"the results of {program.name}")
+        wait_for(lambda: groups.show(broker, program.name).get("backlog") == 0, 60, f"the results of {program.name}")
         program.check()
     finish(program.client.close() for program in programs)
 
