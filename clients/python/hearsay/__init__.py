@@ -8,10 +8,11 @@
 The logger "hearsay" gets the errors that a client recovers from, such as a lost broker or a failed job.
 """
 
+from . import testing
 from ._blocking import Client
 from ._client import AsyncClient
 from ._errors import FinalFailure, HearsayError, RetryLater
-from ._wire import Draft, Gap, Job, Message, Receipt, Update
+from ._wire import Draft, Gap, Group, GroupWarning, Job, Message, Receipt, Update
 
 __all__ = [
     "AsyncClient",
@@ -19,10 +20,13 @@ __all__ = [
     "Draft",
     "FinalFailure",
     "Gap",
+    "Group",
+    "GroupWarning",
     "HearsayError",
     "Job",
     "Message",
     "Receipt",
     "RetryLater",
     "Update",
+    "testing",
 ]

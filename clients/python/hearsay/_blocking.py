@@ -1,122 +1,30 @@
-"""The blocking client runs an AsyncClient in a thread of its own, which extends leases while a handler blocks.
+"""The blocking client runs the methods of AsyncClient on threads, without an event loop (see _runtime.py).
 
-Callbacks run in the thread that made the call, so that they can use its database connection, and Ctrl-C reaches them.
-Only handlers with a concurrency above 1, and the function for tokens, run in other threads.
+A call does its own I/O, and callbacks run in the thread that made the call, so that they can use its database
+connection, and Ctrl-C reaches them. Only workers, requests, probes and the function for tokens start threads.
 """
 
-import asyncio
+import _thread
 import functools
 import inspect
 import os
-import queue
 import ssl
-import threading
+import sys
 import weakref
-from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
-from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Sequence
 from contextlib import contextmanager
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from ._client import AsyncClient
 from ._errors import HearsayError, closed_error
-from ._wire import Draft, Job, Receipt
+from ._on_threads import OnThreads
+from ._reader import Reader
+from ._session import Session, Settings, check_stop_timeout
+from ._wire import Job
 from ._worker import Handler
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-
-class Caller(Executor):
-    """Runs functions in a thread that waits for a result of the event loop."""
-
-    def __init__(self) -> None:
-        self._calls: queue.SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = queue.SimpleQueue()
-
-    def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
-        future: Future[T] = Future()
-        self._calls.put((future, functools.partial(function, *args, **kwargs)))
-        return future
-
-    def wait(self, result: Future[T]) -> T:
-        result.add_done_callback(lambda _: self._calls.put(None))
-        while call := self._calls.get():
-            future, function = call
-            if future.set_running_or_notify_cancel():
-                try:
-                    future.set_result(function())
-                except Exception as error:
-                    future.set_exception(error)
-        if result.cancelled():
-            raise closed_error()
-        return result.result()
-
-
-def run_in(executor: Executor, callback: Callable[[T], object]) -> Callable[[T], Awaitable[object]]:
-    """Turns a blocking callback into one for AsyncClient."""
-    if not callable(callback) or inspect.iscoroutinefunction(callback):
-        raise TypeError(f"{callback!r} is not a plain function; for coroutine functions, use AsyncClient")
-
-    def call(argument: T) -> object:
-        try:
-            return callback(argument)
-        except StopIteration as error:  # a future of asyncio cannot hold this error, and would never finish
-            raise RuntimeError("the callback raised StopIteration") from error
-
-    return lambda argument: asyncio.wrap_future(executor.submit(call, argument))
-
-
-class LoopThread:
-    def __init__(self, client: AsyncClient) -> None:
-        self.client = client
-        self._pid = os.getpid()
-        self._loop = asyncio.new_event_loop()
-        self._lock = threading.RLock()  # keeps calls from being scheduled after the end
-        self._tasks: set[asyncio.Task[Any]] = set()
-        self._closed: Future[None] = Future()
-        self._thread = threading.Thread(target=self._run_loop, name="hearsay", daemon=True)
-        self._thread.start()
-
-    def _run_loop(self) -> None:
-        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
-            runner.run(self._run_until_closed())
-
-    async def _run_until_closed(self) -> None:
-        async with self.client:
-            try:
-                await asyncio.wrap_future(self._closed)
-            finally:
-                # A task that is cancelled already may be giving its job back.
-                for task in self._tasks:
-                    if not task.cancelling():
-                        task.cancel()
-                await asyncio.gather(*self._tasks, return_exceptions=True)
-
-    async def _track(self, start: Callable[[], Awaitable[T]]) -> T:
-        task = asyncio.current_task()
-        assert task
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return await start()
-
-    def run(self, start: Callable[[], Awaitable[T]], caller: Caller | None = None) -> T:
-        if os.getpid() != self._pid:
-            raise RuntimeError("a client does not survive fork(): create one in each process")
-        with self._lock:
-            if self._closed.done() or not self._thread.is_alive():
-                raise closed_error()
-            result = asyncio.run_coroutine_threadsafe(self._track(start), self._loop)
-        try:
-            return (caller or Caller()).wait(result)
-        finally:
-            result.cancel()  # after Ctrl-C
-
-    def stop(self) -> None:
-        with self._lock:
-            if not self._closed.done():
-                self._closed.set_result(None)
-
-    def join(self) -> None:
-        self._thread.join()
 
 
 @contextmanager
@@ -128,6 +36,98 @@ def until_closed() -> Generator[None, None, None]:
             raise
 
 
+def is_in_gevent_hub() -> bool:
+    """gevent runs signal handlers in its event loop, where nothing may block."""
+    gevent = sys.modules.get("gevent")
+    return gevent is not None and isinstance(gevent.getcurrent(), gevent.hub.Hub)
+
+
+class ThreadSession(Session):
+    runtime: OnThreads
+
+
+class Threaded(AsyncClient):
+    """Has a session for each process instead of each event loop."""
+
+    _sessions: dict[object, Any]
+
+    def _session(self) -> ThreadSession:
+        pid = os.getpid()
+        if not (session := self._sessions.get(pid)):
+            # A child must not touch its parent's connections, and has none of its threads.
+            for other in list(self._sessions):
+                if other != pid:
+                    self._sessions.pop(other, None)
+            session = self._sessions.setdefault(pid, ThreadSession(OnThreads(), self._settings))
+            if self._is_closed:
+                session.brokers.close()
+                raise closed_error()
+            weakref.finalize(self, close_forgotten, weakref.ref(session.brokers.scope)).atexit = False
+        return session
+
+    def run(self, method: Callable[..., Coroutine[Any, Any, T]], args: Sequence[Any], kwargs: dict[str, Any]) -> T:
+        session = self._session()
+        if not session.runtime.is_inside():
+            return session.runtime.run(method(self, *args, **kwargs))
+        # A signal handler or a handler for logs has interrupted a call, which this one must not wait for.
+        session.brokers.scope.check()
+        nested = Threaded.with_settings(self._settings)
+        brokers = nested._session().brokers
+        brokers.index, brokers.failing = session.brokers.index, session.brokers.failing
+        try:
+            return nested.run(method, args, kwargs)
+        finally:
+            nested.close(None)
+
+    @classmethod
+    def with_settings(cls, settings: Settings) -> Self:
+        client = cls()
+        client._settings = settings
+        return client
+
+    def _iterate(self, begin: Callable[[Session], Reader[T]]) -> Generator[T, None, None]:  # type: ignore[override]
+        with until_closed():
+            session = self._session()
+            reader, runtime, scope = begin(session), session.runtime, session.brokers.scope
+            try:
+                while (items := runtime.run(reader.read())) is not None:
+                    for item in items:
+                        if scope.is_closed:
+                            return
+                        if isinstance(item, functools.partial):
+                            item()
+                        else:
+                            yield item
+                    if runtime.is_gone():
+                        raise RuntimeError("an iteration does not survive fork(): begin a new one with its last cursor")
+            finally:
+                reader.close()
+
+    def _check_callback(self, callback: object, name: str) -> None:
+        super()._check_callback(callback, name)
+        if inspect.iscoroutinefunction(callback):
+            raise TypeError(f"{callback!r} is not a plain function; for coroutine functions, use AsyncClient")
+
+    def close(self, timeout: float | None) -> None:
+        check_stop_timeout(timeout)
+        self._is_closed = True
+        if os.getpid() not in self._sessions or sys.is_finalizing():
+            return
+        session = self._session()
+        if session.runtime.is_inside() or session.is_in_handler() or is_in_gevent_hub():
+            session.announce_close()
+            # threading.Thread would wait for its start, and take locks that the interrupted code may hold.
+            _thread.start_new_thread(lambda: session.runtime.run(session.close(timeout)), ())
+        else:
+            session.runtime.run(session.close(timeout))
+
+
+def close_forgotten(scope: "weakref.ref[Any]") -> None:
+    """Ends the thread that reads the replies of a client that nobody has closed."""
+    if alive := scope():
+        alive.close()
+
+
 # Each of the following functions derives a kind of blocking method from a method of AsyncClient.
 
 
@@ -136,7 +136,7 @@ def blocking(
 ) -> Callable[Concatenate["Client", P], T]:
     @functools.wraps(method)
     def call(self: "Client", /, *args: Any, **kwargs: Any) -> T:
-        return self._loop.run(lambda: method(self._loop.client, *args, **kwargs))
+        return self._threaded.run(method, args, kwargs)
 
     return call
 
@@ -145,13 +145,8 @@ def iterating(
     method: Callable[Concatenate[AsyncClient, P], AsyncGenerator[T, None]]
 ) -> Callable[Concatenate["Client", P], Generator[T, None, None]]:
     @functools.wraps(method)
-    def iterate(self: "Client", /, *args: Any, **kwargs: Any) -> Generator[T, None, None]:
-        caller = Caller()
-        kwargs = {name: run_in(caller, value) if callable(value) else value for name, value in kwargs.items()}
-        items = method(self._loop.client, *args, **kwargs)  # the loop closes this generator once it is dropped
-        with until_closed():
-            while True:
-                yield self._loop.run(items.__anext__, caller)
+    def iterate(self: "Client", /, *args: Any, **kwargs: Any) -> Any:
+        return method(self._threaded, *args, **kwargs)
 
     return iterate
 
@@ -161,16 +156,14 @@ def handling(
 ) -> Callable[Concatenate["Client", str, Callable[[Job], object], P], None]:
     @functools.wraps(method)
     def handle(self: "Client", name: str, handler: Callable[[Job], object], /, *args: Any, **kwargs: Any) -> None:
-        caller, concurrency = Caller(), kwargs.get("concurrency", 1)
-        executor: Executor = ThreadPoolExecutor(concurrency) if concurrency > 1 else caller
-        with executor, until_closed():
-            self._loop.run(lambda: method(self._loop.client, name, run_in(executor, handler), *args, **kwargs), caller)
+        with until_closed():
+            self._threaded.run(method, (name, handler, *args), kwargs)
 
     return handle
 
 
 class Client:
-    """The blocking form of AsyncClient. Threads may share a client."""
+    """The blocking form of AsyncClient. Threads, greenlets and the children of fork() may share a client."""
 
     def __init__(
         self,
@@ -182,11 +175,18 @@ class Client:
         tls: ssl.SSLContext | None = None,
         timeout: float = 30,
         replies: str = "replies",
+        json_default: Callable[[Any], Any] | None = None,
     ) -> None:
-        self._loop = LoopThread(
-            AsyncClient(brokers, user=user, password=password, token=token, tls=tls, timeout=timeout, replies=replies)
+        self._threaded = Threaded(
+            brokers,
+            user=user,
+            password=password,
+            token=token,
+            tls=tls,
+            timeout=timeout,
+            replies=replies,
+            json_default=json_default,
         )
-        weakref.finalize(self, self._loop.stop).atexit = False
 
     def __enter__(self) -> Self:
         return self
@@ -194,19 +194,29 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def close(self) -> None:
-        """Closes the connections. Iterators and workers in other threads end without an error."""
-        self._loop.stop()
-        self._loop.join()
+    def close(self, timeout: float | None = None) -> None:
+        """Lets all workers finish their running jobs, and closes the connections. Iterators end without an error.
+
+        In a handler, or a signal handler that has interrupted this client, close() returns at once, and work() returns
+        after the drain.
+
+        timeout: seconds after which running jobs go back without costing an attempt
+        """
+        self._threaded.close(timeout)
 
     publish = blocking(AsyncClient.publish)
+    publish_batch = blocking(AsyncClient.publish_batch)
+    cancel_delayed = blocking(AsyncClient.cancel_delayed)
     follow = iterating(AsyncClient.follow)
+    read = iterating(AsyncClient.read)
+    retained = blocking(AsyncClient.retained)
     watch = iterating(AsyncClient.watch)
     work = handling(AsyncClient.work)
+    create_group = blocking(AsyncClient.create_group)
+    group = blocking(AsyncClient.group)
+    groups = blocking(AsyncClient.groups)
+    pause_group = blocking(AsyncClient.pause_group)
+    resume_group = blocking(AsyncClient.resume_group)
+    remove_group = blocking(AsyncClient.remove_group)
     request = blocking(AsyncClient.request)
     serve = handling(AsyncClient.serve)
-
-    def publish_batch(self, drafts: Iterable[Draft]) -> list[Receipt]:
-        """Publishes many messages with few requests. A batch is not atomic: see HearsayError.unconfirmed."""
-        batch = list(drafts)  # a generator may read from this thread's database connection
-        return self._loop.run(lambda: self._loop.client.publish_batch(batch))

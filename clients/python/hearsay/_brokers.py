@@ -1,224 +1,316 @@
-"""HTTP with failover. All calls of a client use the same broker, and the first call that sees it fail moves on."""
+"""HTTP with failover. All calls of a client use the same broker, and the first call that sees it fail moves on.
 
-import asyncio
-import base64
-import inspect
+A broker is *late* when its answer is overdue by the call's patience. The call then probes /readyz of all brokers at
+once, and moves if its own broker fails that probe and another passes it. So any number of stalled brokers cost twice
+the patience, and a broker that is merely slow keeps its callers for SILENCE_S.
+"""
+
 import math
 import random
-import re
-import ssl
-import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Sequence
-from contextlib import aclosing, closing, suppress
-from typing import Any, NamedTuple, TypeAlias
+from collections.abc import Container, Iterable
+from contextlib import closing
+from dataclasses import dataclass
+from time import monotonic
 
-import httpx
-
-from ._errors import HearsayError, describe, log
-from ._exchange import Exchange
+from ._errors import HearsayError, log
+from ._exchange import Call, Exchange, Pool, Stale
+from ._login import Login
+from ._routes import Route
+from ._runtime import Runtime, Scope
 from ._wire import Line
 
 SILENCE_S = 10  # a broker whose answer is this late counts as lost
-PING_S = 15  # a stream has a line at least this often
+PATIENCE_S = 2  # a call with a short timeout has less
 PROBE_S = 2  # the longest wait for /readyz
-UPLOAD_BYTES_PER_S = 20_000  # the slowest link for which a large request gets enough time
 PAUSE_S_MIN, PAUSE_S_MAX = 0.05, 2
-
-Token: TypeAlias = str | Callable[[], str | Awaitable[str]]
-
-
-class Call(NamedTuple):
-    path: str
-    body: str | bytes = ""  # makes the call a POST
-    type: str = "application/x-www-form-urlencoded"
-    wait_s: float = 0  # how long a healthy broker may stay silent
+UNFIT = (None, 502, 503, 504)  # results of a probe; any other status comes from a proxy that hides /readyz
 
 
-async def resolve(result: object) -> Any:
-    """Returns the result of a callback, which may be a plain function or a coroutine function."""
-    return await result if inspect.isawaitable(result) else result
-
-
-def check_timeout(timeout: object) -> None:
+def check_timeout(timeout: object, name: str = "timeout") -> None:
     if not (isinstance(timeout, (int, float)) and timeout > 0):
-        raise ValueError(f"timeout is {timeout!r}: give a positive number of seconds")
+        raise ValueError(f"{name} is {timeout!r}: give a positive number of seconds")
 
 
-class Login:
-    """The header Authorization, which concurrent calls share."""
+def is_from_proxy(error: HearsayError) -> bool:
+    """A proxy may answer with 404 or a redirect while it has no broker behind it."""
+    return error.code == "http_error" and (error.status == 404 or 300 <= (error.status or 0) < 400)
 
-    def __init__(self, user: str | None, password: str, token: Token | None) -> None:
-        self.renew = token if callable(token) else None
-        self._lock = asyncio.Lock()
-        self._header = ""
-        if isinstance(token, str) and token:
-            self._header = f"Bearer {token.strip()}"
-        elif user and not token:
-            self._header = "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
 
-    async def header(self, timeout: float) -> str:
-        try:
-            async with asyncio.timeout(timeout), self._lock:
-                if self.renew and not self._header:
-                    token = await resolve(await asyncio.to_thread(self.renew))
-                    self._header = f"Bearer {token.strip()}"
-        except Exception as error:
-            raise HearsayError("unavailable", f"the token function failed: {describe(error)}") from error
-        return self._header
+class Late(HearsayError):
+    def __init__(self, ready_index: int | None = None) -> None:
+        super().__init__("unavailable", "no answer in time")
+        self.ready_index = ready_index
 
-    def drop(self, refused_header: str) -> None:
-        if self._header == refused_header:
-            self._header = ""
+
+@dataclass
+class Probe:
+    index: int
+    status: int | None = None  # None: the broker has not answered
+    is_done: bool = False
 
 
 class Brokers:
-    def __init__(self, urls: str | Sequence[str], login: Login, tls: ssl.SSLContext | None, timeout: float) -> None:
-        self.urls = [url.rstrip("/") for url in ([urls] if isinstance(urls, str) else urls)]
-        if not self.urls or not all(re.fullmatch(r"https?://[^@?#,\s]+", url) for url in self.urls):
-            raise ValueError('give each broker as a URL such as "http://127.0.0.1:3000", and a login as arguments')
-        check_timeout(timeout)
-        self.login, self.timeout = login, timeout
+    def __init__(self, runtime: Runtime, routes: list[Route], login: Login, timeout: float) -> None:
+        self.runtime, self.routes, self.login, self.timeout = runtime, routes, login, timeout
+        self.scope = Scope()
+        self.pools = [Pool() for _ in routes]
         self.index = 0
-        self.failing: set[str] = set()  # brokers whose failure has been logged, and that have not answered since
-        # Each subscription and each waiting worker holds a connection, so a limit could starve the publishes.
-        self.http = httpx.AsyncClient(verify=tls or True, limits=httpx.Limits(max_connections=None))
+        self.failing: set[int] = set()  # brokers whose failure has been logged, and that have not answered since
+        self.has_answered = False  # some address has answered as a broker
+        self.streams: dict[Exchange, int] = {}  # endless answers, each with the index of its broker
+        self._probes: dict[tuple[int, str], Probe] = {}
+        self._probed = runtime.signal()
 
-    async def close(self) -> None:
-        with suppress(RuntimeError):  # httpx 0.23 complains about open streams after it has closed them
-            await self.http.aclose()
+    def close(self) -> None:
+        self.scope.close()
+        for pool in self.pools:
+            pool.is_closed = True
+            pool.clear()
 
-    async def call(self, call: Call, timeout: float = math.inf) -> Line:
-        """Repeats a call until a broker answers, and returns the JSON of that answer, or {}."""
-        attempts = Attempts(self, timeout)
-        while True:
-            try:
-                lines = [line async for line in attempts.send(call)]
-                return lines[0] if lines else {}
-            except HearsayError as error:
-                await attempts.recover(error)
+    def others(self, index: int, excluded: Container[int] = ()) -> list[int]:
+        """Returns the other brokers, beginning with the next one."""
+        in_turn = [*range(index + 1, len(self.routes)), *range(index)]
+        return [other for other in in_turn if other not in excluded]
 
-    async def stream(self, connect: Callable[[], Call]) -> AsyncGenerator[Line, None]:
-        """Yields the lines of an endless answer, and calls connect() for each connection."""
-        attempts = Attempts(self, math.inf)
-        older: set[int] = set()  # brokers that answer a watch with a page
-        while True:
-            index = self.index
-            try:
-                async with aclosing(attempts.send(connect()._replace(wait_s=PING_S))) as lines:
-                    async for line in lines:
-                        if "messages" in line:
-                            older.add(index)
-                            status = 503 if len(older) < len(self.urls) else None
-                            raise HearsayError("older_broker", "this broker is too old for watch(): upgrade it", status)
-                        if "topic" not in line and "gap" not in line and await self.leave_if_unready(index, older):
-                            break
-                        older.discard(index)
-                        attempts.reset()
-                        yield line
-                await asyncio.sleep(PAUSE_S_MIN)
-            except HearsayError as error:
-                await attempts.recover(error)
+    def probe(self, index: int, query: str = "") -> Probe:
+        """Starts to ask for /readyz, or returns the probe that is doing so already."""
+        probe = self._probes.get((index, query))
+        if not probe or probe.is_done:
+            probe = Probe(index)
+            self.runtime.spawn(self._run_probe(probe, query))
+            self._probes[index, query] = probe
+        return probe
 
-    async def leave_if_unready(self, index: int, unfit: Container[int] = (), query: str = "") -> bool:
+    async def _run_probe(self, probe: Probe, query: str) -> None:
+        try:
+            status = await self._ask_readiness(self.routes[probe.index], query)
+            is_older = status == 400 and query  # brokers up to 0.5.0 refuse for=jobs
+            probe.status = await self._ask_readiness(self.routes[probe.index], "") if is_older else status
+        finally:
+            probe.is_done = True
+            if not self.runtime.is_gone():
+                self._probed.notify()
+
+    async def _ask_readiness(self, route: Route, query: str) -> int | None:
+        try:
+            link = await route.connect(self.runtime, PROBE_S)
+            with closing(Exchange(link, self.scope).begin(route, Call("HEAD", f"/readyz{query}"))) as exchange:
+                return None if await exchange.read(PROBE_S) is None else 200
+        except HearsayError as error:
+            return error.status
+
+    async def find_ready(self, scope: Scope, probes: list[Probe], timeout_s: float) -> int | None:
+        """Returns the first broker that turns out to be ready."""
+
+        def first_ready() -> int | None:
+            return next((probe.index for probe in probes if probe.status == 200), None)
+
+        def is_decided() -> bool:
+            return first_ready() is not None or all(probe.is_done for probe in probes)
+
+        await scope.wait_until(self._probed, is_decided, timeout_s)
+        return first_ready()
+
+    async def leave_if_unready(self, scope: Scope, index: int, unfit: Container[int] = (), query: str = "") -> bool:
         """Moves to a ready broker if this one is not ready, and returns True if it has moved.
 
         A broker that has a full disk or is catching up still answers readers and workers, but lacks messages.
         `query` is that of /readyz.
         """
-        others = [other for other in range(len(self.urls)) if other != index and other not in unfit]
-        if others and await self._probe(index, query) == 503:
-            for other in others:
-                if await self._probe(other, query) == 200:
-                    if self.index != other:
-                        log.warning("%s is not ready; moving to %s", self.urls[index], self.urls[other])
-                    self.index = other
-                    return True
-        return False
-
-    async def _probe(self, index: int, query: str = "") -> int | None:
-        """Returns the status of /readyz, or None if the broker does not answer."""
-        request = self.http.build_request("HEAD", f"{self.urls[index]}/readyz{query}", timeout=PROBE_S)
-        try:
-            with closing(Exchange(self.http, request)) as exchange:
-                await exchange.read()
-        except HearsayError as error:
-            is_older = error.status == 400 and query  # brokers up to 0.5.0 refuse for=jobs
-            return await self._probe(index) if is_older else error.status
-        return 200
+        if not (others := self.others(index, unfit)):
+            return False
+        await self.find_ready(scope, [own := self.probe(index, query)], PROBE_S)
+        if own.status != 503:
+            return False
+        ready = await self.find_ready(scope, [self.probe(other, query) for other in others], PROBE_S)
+        if ready is None:
+            return False
+        if self.index != ready:
+            log.warning("%s is not ready; moving to %s", self.routes[index].url, self.routes[ready].url)
+        self.index = ready
+        return True
 
 
 class Attempts:
-    """The attempts at one operation, which calls send() and recover() in turn until it succeeds."""
+    """The attempts at one operation, which sends and reads, and calls recover() after each failure."""
 
-    def __init__(self, brokers: Brokers, timeout: float) -> None:
-        self._brokers, self._timeout = brokers, timeout
-        self._index, self._login = 0, ""
+    def __init__(self, brokers: Brokers, timeout_s: float = math.inf, scope: Scope | None = None) -> None:
+        self._brokers, self._scope = brokers, scope or brokers.scope
+        self.index, self._login = brokers.index, ""
+        self.has_reconnected = False  # behind one address, that may have been a change of brokers
+        self.may_have_succeeded = False  # an attempt of call_once() was sent, and its answer is missing
+        self.limit(timeout_s, monotonic() + timeout_s)
         self.reset()
+
+    def limit(self, timeout_s: float, deadline: float) -> None:
+        self._timeout_s, self.deadline = timeout_s, deadline
+        self.patience_s = PATIENCE_S if timeout_s > 4 * PATIENCE_S else timeout_s / 4
 
     def reset(self) -> None:
         """Forgets the failures, because the operation has made progress."""
-        self._failures = self._refused_logins = 0
-        self._deadline = time.monotonic() + self._timeout
+        self.failures = self._refused_logins = 0
+        self._tried: frozenset[int] = frozenset()
+        self._proxy_error: HearsayError | None = None
 
-    @property
-    def remaining_s(self) -> float:
-        return self._deadline - time.monotonic()
+    def _within(self, seconds: float) -> float:
+        remaining_s = self.deadline - monotonic()
+        return seconds if seconds < remaining_s else remaining_s
 
-    async def send(self, call: Call) -> AsyncGenerator[Line, None]:
-        """Sends the call to the current broker, and yields the lines of its answer."""
+    async def call(self, call: Call, missing: str = "") -> Line:
+        """Repeats a call until a broker answers, and returns the JSON of that answer, or {}.
+
+        missing: the code of a refusal that may only mean that this broker is cut off or behind
+        """
+        lacking: set[int] = set()
+        while True:
+            try:
+                return await self.call_once(call)
+            except HearsayError as error:
+                if error.code != missing:
+                    await self.recover(error)
+                elif not await self.try_elsewhere(lacking):
+                    raise
+
+    async def call_once(self, call: Call) -> Line:
+        exchange = await self.send(call)
+        try:
+            lines = await self.read(exchange, call.wait_s)
+            while not exchange.answer.is_done:
+                await self.read(exchange)
+        except HearsayError as error:
+            self.may_have_succeeded |= error.status in (None, 502, 504)
+            raise
+        finally:
+            exchange.close()
+        return lines[0] if lines else {}
+
+    async def send(self, call: Call) -> Exchange:
+        """Begins a request at the current broker. The caller closes the exchange."""
         brokers = self._brokers
-        self._index = brokers.index
-        url = brokers.urls[self._index]
-        remaining_s = self.remaining_s
-        connect_s = min(SILENCE_S, remaining_s)
-        silence_s = min(SILENCE_S + call.wait_s + len(call.body) / UPLOAD_BYTES_PER_S, remaining_s)
-        self._login = await brokers.login.header(connect_s)
-        headers = {"Accept": "application/x-ndjson"}
-        if self._login:
-            headers["Authorization"] = self._login
-        if call.body:
-            headers["Content-Type"] = call.type
-        method, timeout = "POST" if call.body else "GET", httpx.Timeout(silence_s, connect=connect_s)
-        request = brokers.http.build_request(
-            method, url + call.path, content=call.body, headers=headers, timeout=timeout
-        )
-        with closing(Exchange(brokers.http, request)) as exchange:
-            while lines := await exchange.read():
-                brokers.failing.discard(url)
-                for line in lines:
-                    yield line
-        brokers.failing.discard(url)
+        self._scope.check()
+        self.index = brokers.index
+        route, pool = brokers.routes[self.index], brokers.pools[self.index]
+        self._login = await brokers.login.fetch(self._scope, self._within(SILENCE_S))
+        if link := pool.take():
+            return Exchange(link, self._scope, pool, was_idle=True).begin(route, call, self._login)
+        # Once each broker has failed, the cause may be a slow network, so connections get more time.
+        has_choice = self.failures < len(brokers.routes) > 1
+        link = await route.connect(brokers.runtime, self._within(2 * self.patience_s if has_choice else SILENCE_S))
+        return Exchange(link, self._scope, pool).begin(route, call, self._login)
 
-    def leave_broker(self) -> None:
+    async def read(self, exchange: Exchange, wait_s: float = 0, slack_s: float = 0) -> list[Line]:
+        """Returns the next lines, or [] at the end.
+
+        wait_s: how long a healthy broker may stay silent
+        slack_s: how much longer it may take if it passes the probes
+        """
+        brokers = self._brokers
+        if len(brokers.routes) == 1:
+            lines = await exchange.read(self._within(wait_s + slack_s + SILENCE_S))
+        elif (lines := await exchange.read(self._within(wait_s + self.patience_s))) is None:
+            lines = await self._read_late(exchange, monotonic() - self.patience_s + slack_s)
+        if lines is None:
+            raise Late()
+        if lines or exchange.answer.status == 204:
+            brokers.has_answered = True
+            brokers.failing.discard(self.index)
+        return lines
+
+    async def _read_late(self, exchange: Exchange, due_at: float) -> list[Line] | None:
+        brokers, lines = self._brokers, None
+        lost_at = min(due_at + SILENCE_S, self.deadline)
+        while lines is None and monotonic() < lost_at:
+            own, others = brokers.probe(self.index), [brokers.probe(other) for other in brokers.others(self.index)]
+            await brokers.find_ready(self._scope, [own], self._within(self.patience_s))
+            # With a short timeout, the second half of it belongs to another broker.
+            if own.status in UNFIT or monotonic() >= due_at + self._timeout_s / 2:
+                ready = await brokers.find_ready(self._scope, others, self._within(self.patience_s))
+                if ready is not None and (lines := await exchange.read(0)) is None:
+                    if own.status is None:
+                        self._end_streams(ready)
+                    raise Late(ready)
+            if lines is None:
+                lines = await exchange.read(min(self.patience_s, lost_at - monotonic()))
+        return lines
+
+    def _end_streams(self, ready: int) -> None:
+        """Takes the readers along, which would notice the stall only when their next keep-alive is overdue."""
+        self.leave_broker(ready)
+        for exchange, index in list(self._brokers.streams.items()):
+            if index == self.index:
+                exchange.link.abort()
+
+    def leave_broker(self, target: int | None = None) -> None:
         """Moves the client on from the broker of the last attempt, unless another call has done so."""
-        if self._brokers.index == self._index:
-            self._brokers.index = (self._index + 1) % len(self._brokers.urls)
+        brokers = self._brokers
+        if brokers.index == self.index:
+            brokers.index = (self.index + 1) % len(brokers.routes) if target is None else target
+
+    async def try_elsewhere(self, lacking: set[int]) -> bool:
+        """Adds this broker to those that lack something. Moves to another ready one, or returns False."""
+        lacking.add(self.index)
+        ready = await self._find_ready(self._brokers.others(self.index, lacking))
+        if ready is not None:
+            self._brokers.index = ready
+        return ready is not None
+
+    async def _find_ready(self, indexes: Iterable[int], accepts_unready: bool = False) -> int | None:
+        probes = [self._brokers.probe(index) for index in indexes]
+        ready = await self._brokers.find_ready(self._scope, probes, self._within(self.patience_s))
+        if ready is None and accepts_unready:
+            return next((probe.index for probe in probes if probe.status), probes[0].index)
+        return ready
 
     async def recover(self, error: HearsayError) -> None:
         """Prepares the next attempt, or raises an error if there should be none."""
+        if self.blames_broker(error):
+            await self.move_on(error)
+
+    def blames_broker(self, error: HearsayError) -> bool:
+        """Returns True if another broker should be tried, and False to try this one again. Raises a final error."""
         brokers = self._brokers
-        url, count = brokers.urls[self._index], len(brokers.urls)
+        brokers.has_answered |= error.status is not None and error.code != "http_error"
         if error.status == 401 and brokers.login.renew:
             # One broker may still lack the issuer's keys, so each broker gets to see a new token.
             brokers.login.drop(self._login)
             self._refused_logins += 1
-            if self._refused_logins == 1:
-                return
-            if self._refused_logins > count:
+            if self._refused_logins > len(brokers.routes):
                 raise error
-        elif error.is_transient:
-            self._refused_logins = 0
-        else:
+            return self._refused_logins > 1
+        if not (error.is_transient or is_from_proxy(error)):
             raise error
-        self.leave_broker()
+        self._refused_logins, self.has_reconnected = 0, True
+        return not isinstance(error, Stale)
 
-        rounds = min(self._failures // count, 10)
+    async def move_on(self, error: HearsayError) -> None:
+        """Chooses the next broker, and pauses. Raises an error if the time is up."""
+        brokers, count = self._brokers, len(self._brokers.routes)
+        self._tried |= {self.index}
+        self._proxy_error = error if is_from_proxy(error) else self._proxy_error
+        if len(self._tried) == count:
+            self._tried = frozenset()
+            if self._proxy_error and not brokers.has_answered:
+                raise HearsayError("http_error", f"{self._proxy_error}: check the URLs", self._proxy_error.status)
+        if isinstance(error, Late) and error.ready_index is not None:
+            self.leave_broker(error.ready_index)
+        elif count > 1 and brokers.index == self.index:
+            others = brokers.others(self.index, self._tried)
+            self.leave_broker(others[0] if len(others) == 1 else await self._find_ready(others, accepts_unready=True))
+
+        rounds = min(self.failures // count, 10)
         pause_s = min(PAUSE_S_MIN * 2**rounds, PAUSE_S_MAX) * random.uniform(0.5, 1)
-        self._failures += 1
-        if time.monotonic() + pause_s + PAUSE_S_MIN >= self._deadline:
-            advice = "Check that a broker runs there, and that its certificate is trusted"
-            raise HearsayError("unavailable", f"no broker is available ({url}: {error}). {advice}") from error
-        if url not in brokers.failing:
-            log.warning("%s: %s; retrying", url, str(error).rstrip("."))
-        brokers.failing.add(url)
-        await asyncio.sleep(pause_s)
+        self.failures += 1
+        if monotonic() + pause_s + PAUSE_S_MIN >= self.deadline:
+            raise self.give_up(error) from error
+        if self.index not in brokers.failing:
+            brokers.failing.add(self.index)
+            log.warning("%s: %s; retrying", brokers.routes[self.index].url, str(error).rstrip("."))
+        await self.sleep(pause_s)
+
+    def give_up(self, error: HearsayError) -> HearsayError:
+        url = self._brokers.routes[self.index].url
+        advice = "Check that a broker runs there, and that its certificate is trusted"
+        return HearsayError("unavailable", f"no broker is available ({url}: {error}). {advice}")
+
+    async def sleep(self, seconds: float) -> None:
+        await self._scope.wait_until(self._brokers.runtime.signal(), lambda: False, seconds)

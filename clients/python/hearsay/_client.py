@@ -1,15 +1,39 @@
 """The client for asyncio. The blocking client takes its methods, with their signatures, from this class."""
 
+import asyncio
 import ssl
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
-from typing import Self
+from functools import partial
+from typing import Any, Self, TypeVar
+from urllib.parse import quote
 
-from . import _reader
-from ._brokers import Brokers, Login, Token
-from ._publisher import Publisher
-from ._requests import Requests
-from ._wire import Acks, Draft, Duration, Gap, Message, Receipt, Update, encode_duration
-from ._worker import Handler, Worker
+from ._brokers import Attempts, check_timeout
+from ._errors import HearsayError, closed_error
+from ._exchange import Call
+from ._groups import declare_group, path_of
+from ._login import Token, encode_login
+from ._on_asyncio import OnAsyncio
+from ._reader import Follower, Range, Reader, Watch, read_retained, refuse_gap
+from ._requests import group_of
+from ._routes import Route, Trust
+from ._session import Session, Settings, check_stop_timeout
+from ._wire import (
+    Acks,
+    Draft,
+    Duration,
+    Gap,
+    Group,
+    Message,
+    Moment,
+    Receipt,
+    Update,
+    encode_duration,
+    encode_form,
+    encode_moment,
+)
+from ._worker import Handler, Worker, calling_worker
+
+T = TypeVar("T")
 
 
 class AsyncClient:
@@ -25,6 +49,7 @@ class AsyncClient:
         tls: ssl.SSLContext | None = None,
         timeout: float = 30,
         replies: str = "replies",
+        json_default: Callable[[Any], Any] | None = None,
     ) -> None:
         """Takes the URLs of one or more brokers. The first call connects.
 
@@ -32,10 +57,44 @@ class AsyncClient:
         tls: a context with your own certificate authority or client certificate
         timeout: seconds for which the client tries to publish, to settle a job, or to get a reply
         replies: the topic below which replies to requests arrive
+        json_default: turns a value that JSON lacks, such as a date, into one that it has, as `default` of json.dumps()
         """
-        self._brokers = Brokers(brokers, Login(user, password, token), tls, timeout)
-        self._publisher = Publisher(self._brokers)
-        self._requests = Requests(self._brokers, self._publisher, replies)
+        trust = Trust(tls)
+        routes = [Route(url, trust) for url in ([brokers] if isinstance(brokers, str) else brokers) or [""]]
+        check_timeout(timeout)
+        self._settings = Settings(routes, encode_login(user, password, token), token, timeout, replies, json_default)
+        self._sessions: dict[object, Session] = {}
+        self._is_closed = False
+
+    def _session(self) -> Session:
+        """Connections belong to one event loop, so each loop that uses the client gets its own."""
+        loop = asyncio.get_running_loop()
+        if not (session := self._sessions.get(loop)):
+            if self._is_closed:
+                raise closed_error()
+            for other in list(self._sessions):
+                if isinstance(other, asyncio.AbstractEventLoop) and other.is_closed():
+                    self._sessions.pop(other, None)
+            session = self._sessions[loop] = Session(OnAsyncio(loop), self._settings)
+        return session
+
+    async def _iterate(self, begin: Callable[[Session], Reader[T]]) -> AsyncGenerator[T, None]:
+        session = self._session()
+        reader = begin(session)
+        try:
+            while (items := await reader.read()) is not None:
+                for item in items:
+                    if isinstance(item, partial):
+                        await session.runtime.call(item)
+                    else:
+                        yield item
+                await session.runtime.pause()
+        finally:
+            reader.close()
+
+    def _check_callback(self, callback: object, name: str) -> None:
+        if not callable(callback):
+            raise TypeError(f"{name} is {callback!r}: pass a function")
 
     async def __aenter__(self) -> Self:
         return self
@@ -43,10 +102,32 @@ class AsyncClient:
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
+    async def drain(self, timeout: float | None = None) -> None:
+        """Stops all workers and servers in order: they take no further job, and finish those that are running.
+
+        Their calls of work() and serve() then return. In a handler, drain() returns at once.
+
+        timeout: seconds after which handlers are cancelled, and their jobs go back without costing an attempt
+        """
+        check_stop_timeout(timeout)
+        await asyncio.sleep(0)  # a task that was just created for a worker has to begin first
+        if session := self._sessions.get(asyncio.get_running_loop()):
+            await session.drain(timeout)
+
     async def aclose(self) -> None:
-        """Closes the connections. Cancel the tasks that use the client first."""
-        await self._requests.close()
-        await self._brokers.close()
+        """Closes the connections. Workers that still run are cancelled, so call drain() first."""
+        self._is_closed = True
+        if not (session := self._sessions.get(asyncio.get_running_loop())):
+            return
+        if session.is_in_handler():
+            session.announce_close()
+            token = calling_worker.set(None)  # the new task inherits this, and may wait for the handler
+            session.runtime.spawn(session.close(None))
+            return calling_worker.reset(token)
+        for worker in session.workers:
+            if not worker.is_stopping:
+                worker.error = closed_error()
+        await session.close(0)
 
     async def publish(
         self,
@@ -71,34 +152,79 @@ class AsyncClient:
         expire: the lifetime of the message, in whole seconds
         """
         draft = Draft(topic, body, key=key, acks=acks, retain=retain, type=type, meta=meta, expire=expire, delay=delay)
-        [receipt] = await self._publisher.publish([draft])
-        return receipt
+        return await self._session().publisher.publish(draft)
 
     async def publish_batch(self, drafts: Iterable[Draft]) -> list[Receipt]:
         """Publishes many messages with few requests. A batch is not atomic: see HearsayError.unconfirmed."""
-        return await self._publisher.publish(drafts)
+        return await self._session().publisher.publish_batch(drafts)
+
+    async def cancel_delayed(self, id: str) -> None:
+        """Cancels a delayed message, given the id of its receipt. Raises the error "too_late" or "not_found"."""
+        if not isinstance(id, str) or not id.strip("."):
+            raise ValueError(f"cannot cancel {id!r}: give the id of the receipt")
+        await self._remove(f"/delayed/{quote(id, safe='')}", "not_found")
+
+    async def _remove(self, path: str, missing: str) -> None:
+        brokers = self._session().brokers
+        attempts = Attempts(brokers, brokers.timeout)
+        try:
+            await attempts.call(Call("DELETE", path), missing)
+        except HearsayError as error:
+            if error.code != missing or not attempts.may_have_succeeded:
+                raise
 
     def follow(
         self,
         filter: str | Sequence[str],
         *,
         cursor: str | None = None,
-        since: Duration | None = None,
+        since: Moment | None = None,
         last: int | None = None,
         on_gap: Callable[[Gap], object] | None = None,
+        on_progress: Callable[[str], object] | None = None,
     ) -> AsyncGenerator[Message, None]:
         """Yields each message once, whichever brokers fail. By default, it begins when the iteration reaches a broker.
 
         cursor: the cursor of a message, or "earliest"; overrides `since` and `last`
         since, last: begin this long ago, or with this many stored messages
         on_gap: is told of messages that are gone; without this function, a gap raises an error
+        on_progress: gets the cursor when it moves without a message; save it, or retention may overtake a quiet topic
         """
-        lines = _reader.subscribe(self._brokers, filter, cursor, since=encode_duration(since), last=last)
-        return _reader.follow(lines, on_gap or _reader.refuse_gap)
+        self._check_callback(on_gaps := on_gap or refuse_gap, "on_gap")
+        if on_progress:
+            self._check_callback(on_progress, "on_progress")
+        start: dict[str, Any] = {"since": encode_moment(since), "last": last}
+        return self._iterate(lambda s: Follower(s.brokers, s.causality, filter, cursor, on_gaps, on_progress, **start))
+
+    def read(
+        self,
+        filter: str | Sequence[str],
+        *,
+        cursor: str | None = None,
+        since: Moment | None = None,
+        until: Moment | None = None,
+        last: int | None = None,
+        on_gap: Callable[[Gap], object] | None = None,
+    ) -> AsyncGenerator[Message, None]:
+        """Yields stored messages, by default all of them, and then ends. The last one has a cursor for follow().
+
+        cursor: begin after this cursor; overrides `since`
+        since, until: a datetime, or this long ago; the range includes `since`, and excludes `until`
+        last: only this many messages from the end of the range
+        on_gap: is told of messages after the cursor that are gone; without this function, a gap raises an error
+        """
+        self._check_callback(on_gaps := on_gap or refuse_gap, "on_gap")
+        bounds = {"cursor": cursor, "since": encode_moment(since), "until": encode_moment(until), "last": last}
+        return self._iterate(lambda session: Range(session.brokers, session.causality, filter, on_gaps, **bounds))
+
+    async def retained(self, topic: str) -> Message | None:
+        """Returns the topic's retained value, if it has one. Its cursor lets follow() continue from there."""
+        session = self._session()
+        return await read_retained(session.brokers, session.causality, topic)
 
     def watch(self, filter: str) -> AsyncGenerator[Update, None]:
         """Yields the retained values as soon as all of them are known, and again after each change."""
-        return _reader.watch(self._brokers, filter)
+        return self._iterate(lambda session: Watch(session.brokers, filter))
 
     async def work(
         self,
@@ -108,15 +234,17 @@ class AsyncClient:
         *,
         concurrency: int = 1,
         topic: str | Sequence[str] | None = None,
-        start: Duration | None = None,
+        start: Moment | None = None,
         lease: Duration | None = None,
         retry: Duration | None = None,
         attempts: int | None = None,
         ordered_by: int | None = None,
+        job_timeout: float | None = None,
+        stop_timeout: float | None = None,
     ) -> None:
         """Runs the group's jobs, and extends their leases. A job is done if the handler returns, and else it fails.
 
-        A worker that is cancelled or interrupted gives its running jobs back.
+        Returns after drain(), or close() of the blocking client. A cancelled worker gives its running jobs back.
 
         concurrency: how many jobs run at once
         topic: creates the group with these filters, unless it exists
@@ -124,11 +252,83 @@ class AsyncClient:
         lease: the time after which the jobs of a lost worker run again
         retry: the delay before the second attempt
         ordered_by: keeps jobs in order if their topics share this many levels
+        job_timeout: seconds after which a job fails
+        stop_timeout: seconds after a stop at which running jobs go back without costing an attempt
         """
-        start, lease, retry = map(encode_duration, (start, lease, retry))
-        await Worker(self._brokers, group, handler).run(
-            concurrency, topic=topic, start=start, lease=lease, retry=retry, attempts=attempts, ordered_by=ordered_by
+        self._check_callback(handler, "the handler")
+        session = self._session()
+        worker = Worker(
+            session.brokers,
+            group,
+            partial(session.runtime.call, handler),
+            concurrency,
+            job_timeout,
+            stop_timeout,
+            topic=topic,
+            start=encode_moment(start),
+            lease=encode_duration(lease),
+            retry=encode_duration(retry),
+            attempts=attempts,
+            ordered_by=ordered_by,
         )
+        await session.run_worker(worker)
+
+    async def create_group(
+        self,
+        name: str,
+        *,
+        topic: str | Sequence[str] | None = None,
+        start: Moment | None = None,
+        lease: Duration | None = None,
+        retry: Duration | None = None,
+        attempts: int | None = None,
+        ordered_by: int | None = None,
+        in_flight: int | None = None,
+        per_worker: int | None = None,
+        alarm_dead: bool | None = None,
+        alarm_after: Duration | None = None,
+    ) -> Group:
+        """Creates a work group, or changes the given settings of an existing one. See also work().
+
+        in_flight, per_worker: the most jobs that are leased at once, in all and to one connection
+        alarm_dead: raises the broker's alarm for new dead letters
+        alarm_after: raises it when a job has waited this long
+        """
+        form = encode_form(
+            topic=topic,
+            start=encode_moment(start),
+            lease=encode_duration(lease),
+            retry=encode_duration(retry),
+            attempts=attempts,
+            ordered_by=ordered_by,
+            in_flight=in_flight,
+            per_worker=per_worker,
+            alarm_dead=None if alarm_dead is None else int(alarm_dead),
+            alarm_after=encode_duration(alarm_after),
+        )
+        brokers = self._session().brokers
+        await declare_group(Attempts(brokers, brokers.timeout), path_of(name), form)
+        return await self.group(name)
+
+    async def group(self, name: str) -> Group:
+        """Returns a group's settings and figures, or raises the error "no_group"."""
+        return Group.decode(await self._session().call(Call("GET", path_of(name)), missing="no_group"))
+
+    async def groups(self) -> list[Group]:
+        """Returns the groups that this login may see."""
+        return [Group.decode(line) for line in (await self._session().call(Call("GET", "/groups")))["groups"]]
+
+    async def pause_group(self, name: str) -> None:
+        """Makes the group hand out no more jobs. Those that are running can finish."""
+        await self._session().call(Call("POST", f"{path_of(name)}/pause"), missing="no_group")
+
+    async def resume_group(self, name: str) -> None:
+        """Ends the pause."""
+        await self._session().call(Call("POST", f"{path_of(name)}/resume"), missing="no_group")
+
+    async def remove_group(self, name: str) -> None:
+        """Removes the group. Its workers end with the error "no_group"."""
+        await self._remove(path_of(name), "no_group")
 
     async def request(
         self,
@@ -141,11 +341,25 @@ class AsyncClient:
     ) -> Message:
         """Publishes a request, and returns the first reply."""
         draft = Draft(topic, body, type=type, meta=meta)
-        return await self._requests.request(draft, self._brokers.timeout if timeout is None else timeout)
+        return await self._session().requests.request(draft, self._settings.timeout if timeout is None else timeout)
 
-    async def serve(self, filter: str, handler: Handler, /, *, concurrency: int = 1, group: str | None = None) -> None:
-        """Replies to requests with the handler's result, or with the text of the error that it raises.
+    async def serve(
+        self,
+        filter: str,
+        handler: Handler,
+        /,
+        *,
+        concurrency: int = 1,
+        group: str | None = None,
+        job_timeout: float | None = None,
+        stop_timeout: float | None = None,
+    ) -> None:
+        """Replies to requests with the handler's result, or with the text of the error that it raises. See also work().
 
         group: the work group in which the servers share the requests; by default, its name is derived from the filter
         """
-        await self._requests.serve(filter, handler, group, concurrency)
+        self._check_callback(handler, "the handler")
+        session = self._session()
+        reply, limits = partial(session.requests.reply, handler), (concurrency, job_timeout, stop_timeout)
+        name = group or group_of(filter)
+        await session.run_worker(Worker(session.brokers, name, reply, *limits, topic=filter, start="1m", lease="5s"))

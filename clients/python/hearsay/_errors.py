@@ -10,7 +10,8 @@ log = logging.getLogger("hearsay")
 class HearsayError(Exception):
     """A call has failed, and the client will not repeat it.
 
-    code: a code of the broker, or "unavailable", "too_few_copies", "gap", "no_reply", "request_failed" or "closed"
+    code: a code of the broker, or "unavailable", "too_few_copies", "gap", "no_reply", "request_failed",
+        "http_error", "stuck" or "closed"
     status: the HTTP status, if a broker has answered
     unconfirmed: the messages of a failed publish that have no receipt; with their keys, for publish_batch()
     """
@@ -42,10 +43,27 @@ class RetryLater(Exception):
         self.delay = delay
 
 
+class Interrupted(BaseException):
+    """Ends a handler in the main thread when the time limit of close() is up."""
+
+
+def connection_error(error: Exception) -> HearsayError:
+    return HearsayError("unavailable", describe(error))
+
+
 def closed_error() -> HearsayError:
     return HearsayError("closed", "the client is closed: create a new one")
 
 
 def describe(error: BaseException) -> str:
     """Returns a short text that is valid UTF-8."""
-    return (str(error) or type(error).__name__)[:500].encode(errors="replace").decode()
+    try:
+        text = str(error)
+    except Exception:
+        text = ""
+    return (text or type(error).__name__)[:500].encode(errors="replace").decode()
+
+
+def describe_with_type(error: BaseException) -> str:
+    name, text = type(error).__name__, describe(error)
+    return name if text == name else f"{name}: {text}"

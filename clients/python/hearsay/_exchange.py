@@ -1,66 +1,113 @@
-"""One HTTP request, whose answer is read as lines of JSON.
+"""One request with its answer, and the idle connections that later requests reuse."""
 
-The request runs in a task of its own. httpx uses anyio, whose version 3 cancels the current task for its own purposes,
-and may swallow a real cancellation. In the caller's task, that would break asyncio.timeout() and Ctrl-C.
-"""
+from time import monotonic
+from typing import NamedTuple
 
-import asyncio
-import json
-from contextlib import aclosing
-
-import httpx
-
-from ._errors import HearsayError, closed_error, describe
+from ._errors import HearsayError
+from ._http import Answer
+from ._routes import Route
+from ._runtime import Link, Scope
 from ._wire import Line
+
+FORM, JSON, NDJSON = "application/x-www-form-urlencoded", "application/json", "application/x-ndjson"
+IDLE_LINKS_MAX = 16
+IDLE_S_MAX = 5  # a firewall may forget an older connection without telling either side
+
+
+class Call(NamedTuple):
+    method: str
+    path: str
+    body: bytes | None = b""  # None: the request stays open, and write() adds to it
+    type: str = FORM
+    accept: str = JSON
+    wait_s: float = 0  # how long a healthy broker may stay silent
+
+
+class Stale(HearsayError):
+    """A connection that was idle has ended without an answer. That says nothing about the broker."""
+
+
+class Pool:
+    def __init__(self) -> None:
+        self._idle: list[tuple[Link, float]] = []
+        self.is_closed = False
+
+    def take(self) -> Link | None:
+        if self._idle and monotonic() - self._idle[-1][1] > IDLE_S_MAX:
+            self.clear()
+        return self._idle.pop()[0] if self._idle else None
+
+    def put(self, link: Link) -> None:
+        if self.is_closed or len(self._idle) >= IDLE_LINKS_MAX:
+            link.close()
+        else:
+            self._idle.append((link, monotonic()))
+
+    def clear(self) -> None:
+        while self._idle:
+            self._idle.pop()[0].close()
 
 
 class Exchange:
-    def __init__(self, http: httpx.AsyncClient, request: httpx.Request) -> None:
-        self._http = http
-        self._results: asyncio.Queue[list[Line] | Exception] = asyncio.Queue(maxsize=2)
-        self._task = asyncio.create_task(self._run(request))
+    def __init__(self, link: Link, scope: Scope, pool: Pool | None = None, was_idle: bool = False) -> None:
+        self.link, self._scope, self._pool, self._was_idle = link, scope, pool, was_idle
+        self._is_open = False
+        scope.wakers[self] = link.abort
 
-    async def read(self) -> list[Line]:
-        """Returns the next lines, or [] at the end."""
-        result = await self._results.get()
-        if isinstance(result, list):
-            return result
-        if self._http.is_closed:
-            raise closed_error()
-        if isinstance(result, HearsayError):
-            raise result
-        raise HearsayError("unavailable", describe(result)) from result
+    def begin(self, route: Route, call: Call, login: str = "") -> "Exchange":
+        self.answer = Answer(has_body=call.method != "HEAD")
+        head = f"{call.method} {route.prefix}{call.path} HTTP/1.1\r\n{route.fields}Accept: {call.accept}\r\n"
+        if login:
+            head += f"Authorization: {login}\r\n"
+        if call.body is None:
+            self._is_open = True
+            head += f"Content-Type: {call.type}\r\nTransfer-Encoding: chunked\r\n"
+        elif call.method == "POST":
+            head += f"Content-Type: {call.type}\r\nContent-Length: {len(call.body)}\r\n"
+        self.link.write(f"{head}\r\n".encode() + (call.body or b""))
+        return self
+
+    def write(self, data: bytes) -> None:
+        """Adds to an open request."""
+        self._was_idle = True
+        self.link.write(b"%x\r\n%b\r\n" % (len(data), data))
+
+    async def read(self, timeout_s: float) -> list[Line] | None:
+        """Returns the next lines, [] at the end, or None if no byte arrives in time. A refusal raises an error."""
+        answer = self.answer
+        lines: list[Line] = []
+        try:
+            while not (answer.is_done or lines or self._scope.is_closed):
+                if (data := await self.link.read(timeout_s)) is None:
+                    return None
+                lines = answer.feed(data)
+                self._was_idle = False
+        except HearsayError as error:
+            self._scope.check()
+            if self._was_idle and self._pool:
+                self._pool.clear()
+                raise Stale(error.code, error.message) from error
+            raise
+        self._scope.check()
+        if answer.status >= 300:
+            raise decode_refusal(lines[0] if lines else {}, answer.status)
+        return lines
+
+    def is_reusable(self) -> bool:
+        answer = self.answer
+        return answer.is_done and answer.keeps_connection and answer.status < 300 and not self._is_open
 
     def close(self) -> None:
-        if self._task.cancel():
-            self._task.get_loop().call_later(0.1, self.close)
-
-    async def _run(self, request: httpx.Request) -> None:
-        try:
-            async with aclosing(await self._http.send(request, stream=True)) as response:
-                if not response.is_success:
-                    raise await read_refusal(response)
-                await self._read_lines(response)
-            await self._results.put([])
-        except Exception as error:  # httpx lets some errors of ssl and anyio through
-            await self._results.put(error)
-
-    async def _read_lines(self, response: httpx.Response) -> None:
-        """Response.aiter_lines() would also split a line at a U+2028 in its body."""
-        unfinished = bytearray()
-        async for piece in response.aiter_bytes():
-            unfinished += piece
-            if b"\n" in piece:
-                *lines, unfinished = unfinished.split(b"\n")
-                await self._results.put([json.loads(line.decode()) for line in lines])
-        if unfinished:
-            await self._results.put([json.loads(unfinished)])
+        if self._scope.wakers.pop(self, None) is None:
+            return
+        if self._pool and self.is_reusable() and not self._scope.is_closed:
+            self._pool.put(self.link)
+        else:
+            self.link.close()
 
 
-async def read_refusal(response: httpx.Response) -> HearsayError:
-    status = response.status_code
-    is_problem = response.headers.get("Content-Type", "").startswith("application/problem+json")
-    if not is_problem or response.request.method == "HEAD":
-        return HearsayError("http_error", f"status {status} from a proxy or another server", status)
-    problem = json.loads(await response.aread())
-    return HearsayError(problem["code"], problem["detail"], status)
+def decode_refusal(problem: Line, status: int) -> HearsayError:
+    match problem:
+        case {"code": str(code), "detail": str(detail)}:
+            return HearsayError(code, detail, status)
+    return HearsayError("http_error", f"status {status} from a proxy or another server", status)

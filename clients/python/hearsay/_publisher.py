@@ -1,94 +1,431 @@
-"""Publishes messages as lines of POST /topics, and repeats the lines that have no receipt."""
+"""Publishes messages as lines of POST /topics, in the order of the calls, and repeats the lines that have no receipt.
 
-import asyncio
+Calls wait in a queue, one for each value of `acks`, since receipts come in order. A *round* sends the waiting lines
+together, and reads their receipts. The oldest call *leads*: its own thread or task runs the rounds, so a lone publish
+wakes nobody. A round belongs to the queue, so when the leader is done or cancelled, the next call continues it.
+"""
+
+import itertools
+import math
 import secrets
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from collections import deque
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+from time import monotonic
+from typing import Any
 
-from ._brokers import Attempts, Brokers, Call
+from ._brokers import PROBE_S, Attempts, Brokers, Late
+from ._causality import Causality, merge_cursors
 from ._errors import HearsayError
-from ._wire import Draft, Line, Receipt, encode_draft, encode_duration
+from ._exchange import NDJSON, Call, Exchange, Stale
+from ._runtime import Signal
+from ._wire import Draft, Line, Receipt, encode_draft, encode_text, make_json_encoder
 
-# httpx reads no receipts while it sends, so a much larger request could block both sides.
-REQUEST_LINES_MAX = 1000
-REQUEST_BYTES = 256 * 1024
+ROUND_LINES_MAX = 1000
+ROUND_BYTES_MAX = 256 * 1024  # a larger message travels alone, so that a proxy's limit refuses only that one
 COPIES_WAIT_S_MAX = 5
+UPLOAD_BYTES_PER_S = 20_000  # the slowest link for which a large round gets enough time
+OPEN_IDLE_S_MAX = 30  # proxies end a silent request after a minute, and firewalls may do so without a word
+OPEN_RETRY_S = 60  # the time between probes of a path that does not stream
+ACKS = (0, *range(2, 17), "majority", "all")
 
 
-@dataclass(slots=True)
 class Entry:
-    draft: Draft
-    key: str | None
-    receipt: Receipt | None = None
+    """One message. `fields` is its JSON without the braces, and without a key that the client has chosen."""
 
-    def record(self, answer: Line) -> HearsayError | None:
-        """Applies the broker's answer, and returns any error."""
-        match answer:
-            case {"code": "not_stored"} if self.key and not self.draft.key:
-                self.key = None  # the topic is live, so the message has to be sent without a key
-            case {"code": code, "detail": detail, "status": status}:
-                return HearsayError(code, f'cannot publish to "{self.draft.topic}": {detail}', status)
-            case {"status": 202, "copies": copies}:
-                text = f"only {copies} of the brokers confirmed {answer['id']}: repeat it with its key, or lower acks"
-                return HearsayError("too_few_copies", text, 202)
-            case {"copies": copies, "cursor": cursor, "causal": causal}:
-                self.receipt = Receipt(answer.get("id"), copies, cursor, causal, answer.get("duplicate", False))
-            case _:
-                return HearsayError("unavailable", "the answer is not a receipt")
+    __slots__ = ("draft", "fields", "chosen_key", "receipt", "omits_after")
+
+    def __init__(self, draft: Draft, fields: bytes, chosen_key: bytes | None) -> None:
+        self.draft, self.fields, self.chosen_key = draft, fields, chosen_key
+        self.receipt: Receipt | None = None
+        self.omits_after = False
+
+    def unconfirmed_draft(self) -> Draft:
+        return replace(self.draft, key=self.chosen_key.decode() if self.chosen_key else self.draft.key)
+
+
+class Publish:
+    """One caller's messages. All entries before `next` have a receipt."""
+
+    __slots__ = ("entries", "next", "began_at", "deadline", "is_over", "is_failing", "error", "signal")
+
+    def __init__(self, entries: list[Entry], deadline: float) -> None:
+        self.entries, self.next, self.began_at, self.deadline = entries, 0, monotonic(), deadline
+        self.is_over = False
+        self.is_failing = False  # the broker keeps refusing it for now, so the progress of others gains it no time
+        self.error: HearsayError | None = None
+        self.signal: Signal | None = None
+
+    def advance(self) -> None:
+        entries, count = self.entries, len(self.entries)
+        while self.next < count and entries[self.next].receipt:
+            self.next += 1
+        if self.next == count:
+            self.finish()
+
+    def finish(self) -> None:
+        if self.signal:
+            self.signal.notify()
+        self.is_over = True
+
+
+class OpenRequest:
+    """Keeps one POST /topics open, on paths that pass each line on at once.
+
+    By default, nginx passes nothing on until a request ends. So the request begins with an empty line, and carries
+    messages only after the head of its answer has arrived. Until then, each round is a request of its own.
+    """
+
+    def __init__(self, attempts: Attempts) -> None:
+        self._attempts = attempts
+        self.exchange: Exchange | None = None
+        self.has_receipts = False
+        self._index = -1
+        self._used_at = self._probed_at = -math.inf
+
+    async def offer(self) -> None:
+        """Turns the connection of a round that has just ended into the probe, if the program publishes often."""
+        now, index = monotonic(), self._attempts.index
+        if self.exchange:
+            return
+        if now - self._used_at < OPEN_IDLE_S_MAX and (index != self._index or now - self._probed_at > OPEN_RETRY_S):
+            self._index, self._probed_at = index, now
+            self.exchange = await self._attempts.send(Call("POST", "/topics", None, NDJSON, NDJSON))
+            self.exchange.write(b"\n")
+            await self._check_probe(self.exchange)
+        self._used_at = now
+
+    async def take(self, index: int) -> Exchange | None:
+        """Returns the open request if it can carry a round to this broker."""
+        if self.exchange:
+            now = monotonic()
+            if index != self._index or now - self._used_at > OPEN_IDLE_S_MAX:
+                self.close()
+            elif self.has_receipts or await self._check_probe(self.exchange):
+                self._used_at, self._attempts.index = now, index
+                return self.exchange
+            elif now - self._probed_at > PROBE_S:
+                self.close()
         return None
 
+    async def _check_probe(self, exchange: Exchange) -> bool:
+        with suppress(HearsayError):
+            if await exchange.read(0) is None:
+                return exchange.answer.status == 200
+        self.close()
+        return False
 
-def choose_key(draft: Draft, random_key: str) -> str | None:
-    """A delayed message cannot have a key, and with one, acks=0 would wait for the disk."""
-    return draft.key if draft.key is not None or draft.delay or draft.acks == 0 else random_key
+    def close(self) -> None:
+        if self.exchange:
+            self.exchange.close()
+        if self.has_receipts:
+            self._probed_at = -math.inf
+        self.exchange, self.has_receipts = None, False
+
+
+class Queue:
+    def __init__(self, brokers: Brokers, causality: Causality, waits_for_copies: bool) -> None:
+        self._brokers, self._causality, self._waits_for_copies = brokers, causality, waits_for_copies
+        self._attempts = Attempts(brokers)
+        self._open = OpenRequest(self._attempts)
+        self.calls: deque[Publish] = deque()
+        self.emptied = brokers.runtime.signal()
+        self._is_led = False
+        self._progress_at = -math.inf
+        self._trouble: HearsayError | None = None  # the leader has to move on before the next round
+        self._last_trouble: HearsayError = Late()
+        # The rest describes the round.
+        self._exchange: Exchange | None = None
+        self._unanswered: deque[tuple[Publish, Entry]] = deque()
+        self._refused: list[Publish] = []
+        self._after: tuple[Entry, dict[object, str]] | None = None  # the line that carries cursors, and those
+        self._is_causal = True
+        self._line_count = 0
+        self._upload_s = self._copies_s = 0.0
+
+    async def publish(self, call: Publish) -> None:
+        calls = self.calls
+        try:
+            calls.append(call)
+            while not call.is_over:
+                if not self._is_led and calls[0] is call:
+                    await self._lead(call)
+                elif call.deadline < math.inf and monotonic() >= call.deadline:
+                    raise self._attempts.give_up(self._last_trouble)
+                else:
+                    call.signal = call.signal or self._brokers.runtime.signal()
+                    await call.signal.wait(call.deadline - monotonic())
+        except BaseException:
+            call.is_over = True
+            if not self._is_led and self._unanswered and not self._has_other_callers(call):
+                self._abandon_round()
+            raise
+        finally:
+            if not self._is_led:
+                while calls and calls[0].is_over:
+                    calls.popleft()
+                if signal := calls[0].signal if calls else self.emptied:
+                    signal.notify()
+
+    def close(self) -> None:
+        if not self._is_led:
+            self._open.close()
+
+    async def _lead(self, call: Publish) -> None:
+        attempts, timeout = self._attempts, self._brokers.timeout
+        try:
+            self._is_led = True
+            while not call.is_over:
+                attempts.limit(min(timeout, call.deadline - call.began_at), self._deadline_of(call))
+                if trouble := self._trouble:
+                    self._trouble, self._last_trouble = None, trouble
+                    await attempts.move_on(trouble)
+                if monotonic() >= attempts.deadline:
+                    raise attempts.give_up(self._last_trouble)
+                try:
+                    await self._continue_round()
+                except HearsayError as error:
+                    if isinstance(error, Late) and monotonic() >= attempts.deadline and self._has_other_callers(call):
+                        raise attempts.give_up(error) from None
+                    self._break_round(error)
+        except BaseException as error:
+            can_resume = self._exchange and (isinstance(error, HearsayError) or self._exchange.link.can_resume())
+            if self._unanswered and not can_resume:
+                self._abandon_round()
+            if len(self.calls) == 1:
+                attempts.reset()
+            raise
+        finally:
+            self._is_led = False
+
+    def _deadline_of(self, call: Publish) -> float:
+        """While the broker stores messages, a long queue or a large batch is no reason to give up."""
+        since = call.began_at if call.is_failing else max(call.began_at, self._progress_at)
+        return min(since + self._brokers.timeout, call.deadline)
+
+    def _has_other_callers(self, call: Publish) -> bool:
+        return any(other is not call and not other.is_over for other, _ in reversed(self._unanswered))
+
+    async def _continue_round(self) -> None:
+        if not self._unanswered and not await self._begin_round():
+            return
+        exchange = self._exchange
+        assert exchange
+        answers = await self._attempts.read(exchange, self._upload_s, self._copies_s)
+        if not answers:
+            kind = Stale if exchange is self._open.exchange else HearsayError
+            raise kind("unavailable", "the answer ended before the last receipt")
+        self._record(answers)
+        if self._unanswered:
+            return
+        if exchange is self._open.exchange:
+            self._open.has_receipts = True
+            # Behind a proxy, only a new request can reach a better broker.
+            self._end_round(keeps_request=self._is_causal and not self._trouble and not exchange.answer.is_done)
+            return
+        try:
+            with suppress(HearsayError):
+                await exchange.read(self._attempts.patience_s)  # the end of the answer frees the connection
+        finally:
+            self._end_round(keeps_request=True)
+        if exchange.is_reusable() and not self._trouble and self._attempts.index == self._brokers.index:
+            await self._open.offer()
+
+    async def _begin_round(self) -> bool:
+        """Returns False if no line is left to send."""
+        if self._line_count > 1:
+            await self._brokers.runtime.pause()  # the callers of the last round may be about to publish again
+        index = self._brokers.index
+        exchange = await self._open.take(index)
+        cursors = self._causality.collect(index, self if exchange and self._open.has_receipts else None)
+        if not (body := self._collect_lines(cursors)):
+            return False
+        self._upload_s = len(body) / UPLOAD_BYTES_PER_S
+        if exchange:
+            exchange.write(body)
+        self._exchange = exchange or await self._attempts.send(Call("POST", "/topics", body, NDJSON, NDJSON))
+        return True
+
+    def _collect_lines(self, cursors: dict[object, str]) -> bytes:
+        lines: list[bytes] = []
+        size, self._copies_s, self._is_causal, self._after = 0, 0, True, None
+        for call in self.calls:
+            if call.next or call.entries[0].receipt:
+                call.advance()  # Ctrl-C in the leader may have come between a receipt and this step
+            if call.is_over:
+                continue
+            start = b"{"
+            if self._waits_for_copies:
+                # The broker has to report missing copies before the caller gives up.
+                wait_s = max(0.001, min(COPIES_WAIT_S_MAX, (self._deadline_of(call) - monotonic()) / 2))
+                start, self._copies_s = b'{"timeout":"%dms",' % (wait_s * 1000), max(self._copies_s, wait_s)
+            for entry in call.entries[call.next : call.next + ROUND_LINES_MAX]:
+                if entry.receipt:
+                    continue
+                fields = entry.fields
+                size += len(fields)
+                if lines and (size > ROUND_BYTES_MAX or len(lines) == ROUND_LINES_MAX):
+                    break
+                if cursors and (entry.chosen_key or entry.draft.key) and not entry.omits_after:
+                    fields += b',"after":' + encode_text(merge_cursors(cursors.values())).encode()
+                    self._after, cursors = (entry, cursors), {}
+                key = entry.chosen_key
+                lines.append(b'%b%b,"key":"%b"}\n' % (start, fields, key) if key else start + fields + b"}\n")
+                self._unanswered.append((call, entry))
+            if size > ROUND_BYTES_MAX or len(lines) == ROUND_LINES_MAX:
+                break
+        self._line_count = len(lines)
+        return b"".join(lines)
+
+    def _record(self, answers: list[Line]) -> None:
+        unanswered, receipt = self._unanswered, None
+        if len(answers) > len(unanswered):
+            self._trouble = HearsayError("unavailable", "the answer has more lines than the request")
+        for answer in answers[: len(unanswered)]:
+            call, entry = unanswered[0]
+            if "status" in answer:
+                self._record_refusal(call, entry, answer)
+            else:
+                try:
+                    entry.receipt = receipt = Receipt.decode(answer)
+                except (KeyError, TypeError, ValueError):
+                    raise HearsayError("unavailable", "the answer is not a receipt") from None
+                if entry.omits_after:  # so the broker had refused the cursors, which may be those of another cluster
+                    self._causality.forget(self._causality.collect(-1, None))
+                elif self._after and self._after[0] is entry:
+                    self._causality.forget(self._after[1])
+                    self._is_causal = receipt.causal
+                call.is_failing = False
+                call.advance()
+            unanswered.popleft()
+        if receipt:
+            self._progress_at = monotonic()
+            if self._attempts.failures or self._attempts.has_reconnected:
+                self._attempts.has_reconnected = False
+                self._attempts.reset()
+            if self._is_causal:
+                self._causality.written[self] = receipt.cursor
+            else:  # the broker has waited in vain, so later publishes should not wait again
+                self._causality.mute_readers(self._attempts.index)
+
+    def _record_refusal(self, call: Publish, entry: Entry, answer: Line) -> None:
+        match answer:
+            case {"code": "not_stored"} if entry.chosen_key:
+                entry.chosen_key = None  # the topic is live, so the message has to be sent without a key
+                return
+            case {"code": "bad_line"} if self._after and self._after[0] is entry:
+                entry.omits_after = True
+                return
+            case {"code": code, "detail": detail, "status": status}:
+                error = HearsayError(code, f'cannot publish to "{entry.draft.topic}": {detail}', status)
+            case {"status": 202, "copies": copies, "id": id}:
+                text = f"only {copies} of the brokers confirmed {id}: repeat it with its key, or lower acks"
+                error = HearsayError("too_few_copies", text, 202)
+                self._is_causal = False  # the next broker probably lacks this broker's messages, too
+                self._attempts.leave_broker()
+            case _:
+                raise HearsayError("unavailable", "the answer is not a receipt")
+        if error.status == 401:
+            raise error
+        if error.is_transient:
+            self._trouble = self._trouble or error
+            if not call.is_failing:
+                call.is_failing, call.began_at = True, max(call.began_at, self._progress_at)
+        elif not call.error:
+            call.error = error
+            self._refused.append(call)
+
+    def _end_round(self, keeps_request: bool) -> None:
+        if not keeps_request:
+            self._open.close()
+        if self._exchange and self._exchange is not self._open.exchange:
+            self._exchange.close()
+        self._exchange = None
+        self._unanswered.clear()
+        # A refused batch waits for the end of its round, so that its error lists only what is really unconfirmed.
+        while self._refused:
+            self._refused.pop().finish()
+
+    def _break_round(self, error: HearsayError) -> None:
+        self._causality.unmute_readers()
+        try:
+            if self._attempts.blames_broker(error):
+                self._trouble = error
+        except HearsayError:
+            self._attempts.reset()
+            for call, _ in self._unanswered:
+                call.error = call.error or error
+                self._refused.append(call)
+        self._end_round(keeps_request=self._exchange is not self._open.exchange)
+
+    def _abandon_round(self) -> None:
+        """The callers' own timeouts may end each round before the client notices a stall, so this leaves the broker."""
+        self._attempts.leave_broker()
+        self._end_round(keeps_request=False)
 
 
 class Publisher:
-    def __init__(self, brokers: Brokers) -> None:
-        self._brokers = brokers
-        self._after: str | None = None  # the last receipt's cursor keeps the next message in order at another broker
+    def __init__(self, brokers: Brokers, causality: Causality, json_default: Callable[[Any], Any] | None) -> None:
+        self._brokers, self._causality = brokers, causality
+        self._encode_json, self._has_hook = make_json_encoder(json_default), json_default is not None
+        self._keys = map((secrets.token_urlsafe(16).encode() + b"%d").__mod__, itertools.count())
+        self._queues: dict[object, Queue] = {}
 
-    async def publish(self, drafts: Iterable[Draft]) -> list[Receipt]:
-        prefix = secrets.token_urlsafe(16)
-        entries = [Entry(draft, choose_key(draft, f"{prefix}{index}")) for index, draft in enumerate(drafts)]
-        attempts = Attempts(self._brokers, self._brokers.timeout)
+    def _make_entry(self, draft: Draft) -> Entry:
+        # A delayed message cannot have a key, and with one, acks=0 would wait for the disk.
+        needs_key = draft.key is None and not draft.delay and draft.acks != 0
+        return Entry(draft, encode_draft(draft, self._encode_json), next(self._keys) if needs_key else None)
+
+    async def publish(self, draft: Draft, deadline: float = math.inf) -> Receipt:
+        """`deadline` can end the call before the client's timeout."""
+        entry = await self._brokers.runtime.call(self._make_entry, draft) if self._has_hook else self._make_entry(draft)
+        call = Publish([entry], deadline)
         try:
-            for at in range(0, len(entries), REQUEST_LINES_MAX):
-                while waiting := [entry for entry in entries[at : at + REQUEST_LINES_MAX] if not entry.receipt]:
-                    try:
-                        await self._send(waiting, attempts)
-                    except HearsayError as error:
-                        await attempts.recover(error)
+            await self._choose_queue(draft.acks).publish(call)
         except HearsayError as error:
-            self._after = None  # the broker may have refused this very cursor
-            error.unconfirmed = [replace(entry.draft, key=entry.key) for entry in entries if not entry.receipt]
-            raise
-        except asyncio.CancelledError:
-            attempts.leave_broker()  # the caller's timeout may end each attempt before the client notices a stall
-            raise
+            call.error = call.error or error
+        if not entry.receipt:
+            raise explain_failure(call, [entry])
+        return entry.receipt
+
+    async def publish_batch(self, drafts: Iterable[Draft]) -> list[Receipt]:
+        # The drafts may come from a generator that reads a database, or that uses this client.
+        entries: list[Entry] = await self._brokers.runtime.call(list, map(self._make_entry, drafts))
+        if entries:
+            call = Publish(entries, math.inf)
+            # A batch keeps its order, so it goes into one queue even if its messages differ in `acks`.
+            acks = next((e.draft.acks for e in entries if e.draft.acks not in (None, 0, 1)), entries[0].draft.acks)
+            try:
+                await self._choose_queue(acks).publish(call)
+            except HearsayError as error:
+                call.error = call.error or error
+            if call.error and not all(entry.receipt for entry in entries):
+                raise explain_failure(call, entries)
         return [entry.receipt for entry in entries if entry.receipt]
 
-    async def _send(self, entries: list[Entry], attempts: Attempts) -> None:
-        """Sends as many entries as fit into one request."""
-        body, sent = bytearray(), []
-        for entry in entries:
-            body += encode_draft(entry.draft, entry.key, self._after if entry.key and not body else None)
-            sent.append(entry)
-            if len(body) >= REQUEST_BYTES:
-                break
-        unanswered, errors = sent[::-1], []
-        # The broker has to report missing copies before the client gives up.
-        wait = encode_duration(max(0.001, min(COPIES_WAIT_S_MAX, attempts.remaining_s / 2)))
-        async for answer in attempts.send(Call(f"/topics?timeout={wait}", bytes(body), "application/x-ndjson")):
-            if unanswered and (error := unanswered.pop().record(answer)):
-                errors.append(error)
-        if unanswered:
-            errors.append(HearsayError("unavailable", "the answer ended before the last receipt"))
-        if errors:
-            raise next((error for error in errors if not error.is_transient), errors[0])
-        attempts.reset()
-        first, last = sent[0].receipt, sent[-1].receipt
-        if first and not first.causal:
-            self._after = None  # the broker has waited in vain, so later publishes should not wait again
-        elif last:
-            self._after = last.cursor
+    def _choose_queue(self, acks: object) -> Queue:
+        name = 1 if acks is None or acks == 1 else acks if acks in ACKS else "other"
+        if not (queue := self._queues.get(name)):
+            queue = self._queues[name] = Queue(self._brokers, self._causality, waits_for_copies=name not in (0, 1))
+        return queue
+
+    async def flush(self, timeout_s: float) -> None:
+        """Gives the publishes that are under way this long to end."""
+        deadline = monotonic() + timeout_s
+        for queue in list(self._queues.values()):
+            while queue.calls and monotonic() < deadline:
+                await queue.emptied.wait(deadline - monotonic())
+
+    def close(self) -> None:
+        for queue in self._queues.values():
+            queue.close()
+
+
+def explain_failure(call: Publish, entries: list[Entry]) -> HearsayError:
+    """Returns a copy of the call's error, which all calls of a round may share."""
+    assert call.error
+    error = HearsayError(call.error.code, call.error.message, call.error.status)
+    error.__cause__ = call.error.__cause__
+    error.unconfirmed = [entry.unconfirmed_draft() for entry in entries if not entry.receipt]
+    return error

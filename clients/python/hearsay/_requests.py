@@ -4,104 +4,126 @@ Both are ordinary messages with the response topic and correlation data of MQTT 
 client. Servers are the workers of a group: they share the requests, and a request waits for a server.
 """
 
-import asyncio
 import math
 import re
 import secrets
-from contextlib import suppress
-from dataclasses import replace
-from typing import Any
+from collections.abc import Callable
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from functools import partial
+from time import monotonic
 
-from ._brokers import Brokers, check_timeout, resolve
+from ._brokers import PATIENCE_S, Brokers, check_timeout
+from ._causality import Causality
 from ._errors import FinalFailure, HearsayError, closed_error, describe, log
 from ._publisher import Publisher
-from ._reader import subscribe
+from ._reader import Follower
+from ._runtime import Signal
 from ._wire import Draft, Job, Message
-from ._worker import Handler, Worker
+
+
+@dataclass(slots=True)
+class Caller:
+    signal: Signal
+    reply: Message | None = None
 
 
 class Inbox:
     """One subscription for all replies."""
 
-    def __init__(self, brokers: Brokers, topic: str) -> None:
-        self.opened: asyncio.Future[None] = asyncio.Future()
-        self.waiting: dict[str, asyncio.Future[Message]] = {}
-        self.reader = asyncio.create_task(self._read(brokers, topic))
+    def __init__(self, brokers: Brokers, follower: Follower, topic: str) -> None:
+        self.callers: dict[str, Caller] = {}
+        self.is_open = False
+        self.error: HearsayError | None = None
+        self._runtime = brokers.runtime
+        self._runtime.spawn(self._read(follower, topic))
 
-    async def _read(self, brokers: Brokers, topic: str) -> None:
+    async def _read(self, follower: Follower, topic: str) -> None:
         try:
-            async for line in subscribe(brokers, topic):
-                if not self.opened.done():
-                    self.opened.set_result(None)
-                if reply := self.waiting.pop(line.get("meta", {}).get("correlation-data"), None):
-                    reply.set_result(Message.decode(line))
+            with closing(follower):
+                while True:
+                    for reply in await follower.read():
+                        if isinstance(reply, Message):
+                            if caller := self.callers.pop(reply.meta.get("correlation-data", ""), None):
+                                caller.reply = reply
+                                caller.signal.notify()
+                    if not self.is_open:
+                        self.is_open = True
+                        self._wake_callers()
         except HearsayError as error:
-            raise HearsayError(error.code, f'cannot read "{topic}": {error.message}', error.status) from error
+            if error.code != "closed":
+                self.error = HearsayError(error.code, f'cannot read "{topic}": {error.message}', error.status)
+        finally:
+            self.error = self.error or closed_error()
+            if not self._runtime.is_gone():
+                self._wake_callers()
 
-    async def wait(self, future: asyncio.Future[Any]) -> None:
-        """Waits for the future, unless the subscription fails first."""
-        await asyncio.wait([future, self.reader], return_when=asyncio.FIRST_COMPLETED)
-        if self.reader.cancelled():
-            raise closed_error()
-        if not future.done():
-            self.reader.result()
+    def _wake_callers(self) -> None:
+        for caller in self.callers.values():
+            caller.signal.notify()
+
+    async def wait(self, caller: Caller, condition: Callable[[], object], deadline: float) -> bool:
+        """Returns False at the deadline. Raises an error if the subscription fails first."""
+        while not condition():
+            if self.error:
+                raise HearsayError(self.error.code, self.error.message, self.error.status)
+            if monotonic() >= deadline:
+                return False
+            await caller.signal.wait(deadline - monotonic())
+        return True
 
 
 class Requests:
-    def __init__(self, brokers: Brokers, publisher: Publisher, replies: str) -> None:
-        self._brokers, self._publisher = brokers, publisher
+    def __init__(self, brokers: Brokers, causality: Causality, publisher: Publisher, replies: str) -> None:
+        self._brokers, self._causality, self._publisher = brokers, causality, publisher
         self._reply_topic = f"{replies}/{secrets.token_hex(16)}"
         self._inbox: Inbox | None = None
 
-    async def close(self) -> None:
-        if self._inbox:
-            self._inbox.reader.cancel()
-            await asyncio.gather(self._inbox.reader, return_exceptions=True)
-
     async def request(self, draft: Draft, timeout: float) -> Message:
         check_timeout(timeout)
-        if not self._inbox or self._inbox.reader.done():
-            self._inbox = Inbox(self._brokers, self._reply_topic)
-        inbox, id = self._inbox, secrets.token_hex(16)
-        meta = {**(draft.meta or {}), "response-topic": self._reply_topic, "correlation-data": id}
-        expire = math.ceil(timeout) if timeout < math.inf else None
-        future = inbox.waiting.setdefault(id, asyncio.Future())
+        brokers, deadline = self._brokers, monotonic() + timeout
+        if not self._inbox or self._inbox.error:
+            follower = Follower(brokers, self._causality, self._reply_topic, patience_s=min(PATIENCE_S, timeout / 4))
+            self._inbox = Inbox(brokers, follower, self._reply_topic)
+        inbox, id, caller = self._inbox, secrets.token_hex(16), Caller(brokers.runtime.signal())
+        draft.meta = {**(draft.meta or {}), "response-topic": self._reply_topic, "correlation-data": id}
+        draft.expire = math.ceil(timeout) if timeout < math.inf else None
         try:
-            async with asyncio.timeout(timeout):
-                await inbox.wait(inbox.opened)
-                await self._publisher.publish([replace(draft, meta=meta, expire=expire)])
-                await inbox.wait(future)
-        except TimeoutError:
-            advice = f"Check that a program serves this topic, and may publish to {self._reply_topic}"
-            raise HearsayError("no_reply", f'no reply from "{draft.topic}" within {timeout} s. {advice}') from None
+            inbox.callers[id] = caller
+            if await inbox.wait(caller, lambda: inbox.is_open, deadline):
+                await self._publisher.publish(draft, deadline)
+                await inbox.wait(caller, lambda: caller.reply, deadline)
+        except HearsayError as error:
+            if error.code != "unavailable" or timeout >= brokers.timeout:
+                raise
         finally:
-            inbox.waiting.pop(id, None)
-        reply = future.result()
+            inbox.callers.pop(id, None)
+        if not (reply := caller.reply):
+            advice = f"Check that a program serves this topic, and may publish to {self._reply_topic}"
+            raise HearsayError("no_reply", f'no reply from "{draft.topic}" within {timeout} s. {advice}')
         if "error" in reply.meta:
             raise HearsayError("request_failed", f'the server of "{draft.topic}" has failed: {reply.text}')
         return reply
 
-    async def serve(self, filter: str, handler: Handler, group: str | None, concurrency: int) -> None:
-        worker = Worker(self._brokers, group or group_of(filter), lambda request: self._reply(request, handler))
-        await worker.run(concurrency, topic=filter, start="1m", lease="5s")
-
-    async def _reply(self, request: Job, handler: Handler) -> None:
+    async def reply(self, handler: Callable[[Job], object], request: Job) -> None:
         topic, id = request.meta.get("response-topic"), request.meta.get("correlation-data")
         if not topic:
             raise FinalFailure("the message has no response-topic: send it with request()")
-        meta = {"correlation-data": id} if id else {}
+        meta, runtime = {"correlation-data": id} if id else {}, self._brokers.runtime
         try:
-            body = await resolve(handler(request))
+            body = await runtime.call(handler, request)
         except Exception as error:
-            log.exception("request %s has failed", request.id)
+            if request.stopping:
+                raise  # the request goes back, and another server replies
+            await runtime.call(partial(log.exception, "request %s has failed", request.id))
             body, meta["error"] = describe(error), "1"
         try:
-            await self._publisher.publish([Draft(topic, body, meta=meta, expire="1m")])
+            await self._publisher.publish(Draft(topic, body, meta=meta, expire="1m"))
         except Exception as error:
             if isinstance(error, HearsayError) and error.is_transient:
                 raise
             with suppress(HearsayError):
-                await self._publisher.publish([Draft(topic, describe(error), meta=meta | {"error": "1"}, expire="1m")])
+                await self._publisher.publish(Draft(topic, describe(error), meta=meta | {"error": "1"}, expire="1m"))
             # Another attempt would repeat the handler's effects, only to be refused again.
             raise FinalFailure(describe(error)) from error
 

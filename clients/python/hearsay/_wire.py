@@ -2,13 +2,15 @@
 
 import base64
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
+from json.encoder import encode_basestring as encode_text  # type: ignore[attr-defined]
 from typing import Any, Literal, NamedTuple, Self, TypeAlias
 from urllib.parse import quote, urlencode
 
 Duration: TypeAlias = float | timedelta | str  # a number means seconds, and a text looks like "10m"
+Moment: TypeAlias = Duration | datetime  # a duration means this long ago
 Acks: TypeAlias = int | Literal["majority", "all"]
 Line: TypeAlias = dict[str, Any]  # a JSON object from the broker
 
@@ -36,6 +38,12 @@ class Receipt:
     cursor: str
     causal: bool  # False if the broker lacked this client's previous message, so that the two may be out of order
     duplicate: bool  # the broker knew the key, and has stored nothing new
+    due: datetime | None = None  # when a delayed message will be published
+
+    @classmethod
+    def decode(cls, line: Line) -> Self:
+        due = decode_time(line["due"]) if "due" in line else None
+        return cls(line.get("id"), line["copies"], line["cursor"], line["causal"], line.get("duplicate", False), due)
 
 
 @dataclass
@@ -66,16 +74,78 @@ class Message:
     @classmethod
     def decode(cls, line: Line) -> Self:
         """Makes a message from the broker's JSON."""
-        known = {name: value for name, value in line.items() if name in cls.__dataclass_fields__}
-        known["body"] = line["body"].encode() if "body" in line else base64.b64decode(line["body_base64"])
-        known["time"] = datetime.fromisoformat(line["time"])
-        return cls(**known)
+        get = line.get
+        return cls(  # keywords would double the cost
+            line["topic"],
+            line["body"].encode() if "body" in line else base64.b64decode(line["body_base64"]),
+            decode_time(line["time"]),
+            get("id"),
+            get("type"),
+            get("encoding"),
+            get("meta") or {},
+            get("retain", False),
+            get("outranked", False),
+            get("late", False),
+            get("lost", 0),
+            get("key_hash"),
+            get("sender"),
+            get("cursor"),
+        )
 
 
 @dataclass
 class Job(Message):
     attempt: int = 1
     lease_lost: bool = False  # becomes True when another worker may get the job; a long job can then give up
+    stopping: bool = False  # becomes True when the worker stops; a handler that then raises an error costs no attempt
+
+
+class GroupWarning(NamedTuple):
+    code: str
+    text: str
+
+
+@dataclass(slots=True, kw_only=True)
+class Group:
+    """A work group's settings and figures. The figures lag by a second or two, and are None until they are known."""
+
+    name: str
+    topics: list[str]
+    paused: bool
+    lease: timedelta
+    retry: timedelta
+    attempts: int
+    in_flight: int
+    per_worker: int
+    ordered_by: int
+    alarm_dead: bool
+    alarm_after: timedelta | None
+    backlog: int | None  # unfinished jobs: the sum of `waiting`, `leased` and `retrying`
+    waiting: int | None
+    leased: int | None
+    retrying: int | None
+    dead: int | None  # dead letters that nobody has retried
+    removed: int | None  # unfinished jobs that retention, expiry or a deletion has taken
+    dead_removed: int | None  # dead letters that were removed before anybody retried them
+    oldest: datetime | None  # when the oldest unfinished job was published
+    counting: bool  # the figures may still be too low
+    warnings: list[GroupWarning]
+
+    @classmethod
+    def decode(cls, line: Line) -> Self:
+        counts = ("backlog", "waiting", "leased", "retrying", "dead", "removed", "dead_removed")
+        return cls(
+            name=line["group"],
+            topics=line.get("topics") or [line["topic"]],
+            lease=timedelta(milliseconds=line["lease_ms"]),
+            retry=timedelta(milliseconds=line["retry_ms"]),
+            alarm_after=timedelta(milliseconds=line.get("alarm_after_ms", 0)) or None,
+            oldest=decode_time(line["oldest"]) if line.get("oldest") else None,
+            warnings=[GroupWarning(warning["code"], warning["text"]) for warning in line.get("warnings", [])],
+            **{name: line.get(name, 0) for name in ("attempts", "in_flight", "per_worker", "ordered_by")},
+            **{name: line.get(name, False) for name in ("paused", "alarm_dead", "counting")},
+            **{name: line[name] if name in line else None for name in counts},
+        )
 
 
 class Gap(NamedTuple):
@@ -98,29 +168,43 @@ def encode_duration(duration: Duration | None) -> str | None:
     return f"{round(duration * 1000)}ms" if isinstance(duration, (int, float)) else duration
 
 
-def encode_draft(draft: Draft, key: str | None, after: str | None) -> bytes:
-    """Returns a line for POST /topics."""
-    line: Line = {
-        "topic": draft.topic,
-        "key": key,
-        "after": after,
-        "acks": draft.acks,
-        "retain": draft.retain or None,
-        "type": draft.type,
-        "meta": draft.meta and dict(draft.meta),
-        "expire": encode_duration(draft.expire),
-        "delay": encode_duration(draft.delay or None),
-    }
-    if isinstance(draft.body, str):
-        line["body"] = draft.body
-    elif isinstance(draft.body, (bytes, bytearray, memoryview)):
-        line["body_base64"] = base64.b64encode(draft.body).decode()
+def encode_moment(moment: Moment | None) -> str | None:
+    return str(round(moment.timestamp() * 1000)) if isinstance(moment, datetime) else encode_duration(moment)
+
+
+def make_json_encoder(default: Callable[[Any], Any] | None = None) -> Callable[[object], str]:
+    return json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=default).encode
+
+
+encode_json = make_json_encoder()
+decode_time = datetime.fromisoformat
+
+
+def encode_draft(draft: Draft, encode_body: Callable[[object], str]) -> bytes:
+    """Returns the inside of a line for POST /topics, without its braces."""
+    body, type = draft.body, draft.type
+    if isinstance(body, str):
+        text = f'"topic":{encode_json(draft.topic)},"body":{encode_text(body)}'
+    elif isinstance(body, (bytes, bytearray, memoryview)):
+        text = f'"topic":{encode_json(draft.topic)},"body_base64":"{base64.b64encode(body).decode()}"'
     else:
-        line.update(body=encode_json(draft.body), type=draft.type or "application/json")
-    return encode_json({name: value for name, value in line.items() if value is not None}).encode() + b"\n"
-
-
-encode_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+        text = f'"topic":{encode_json(draft.topic)},"body":{encode_text(encode_body(body))}'
+        type = type or "application/json"
+    if draft.key is not None:
+        text += f',"key":{encode_json(draft.key)}'
+    if draft.acks is not None:
+        text += f',"acks":{encode_json(draft.acks)}'
+    if draft.retain:
+        text += f',"retain":{encode_json(draft.retain)}'
+    if type is not None:
+        text += f',"type":{encode_json(type)}'
+    if draft.meta:
+        text += f',"meta":{encode_json(dict(draft.meta))}'
+    if draft.expire is not None:
+        text += f',"expire":{encode_json(encode_duration(draft.expire))}'
+    if draft.delay:
+        text += f',"delay":{encode_json(encode_duration(draft.delay))}'
+    return text.encode()
 
 
 def encode_form(**parameters: object) -> str:

@@ -1,0 +1,236 @@
+"""The runtime of the blocking client. _runtime.py describes the methods.
+
+A thread holds the runtime's lock while it runs a coroutine, and releases that lock only where asyncio would suspend.
+Sockets, locks and threads are looked up when they are needed, so gevent may patch them after this module is imported.
+"""
+
+import asyncio
+import inspect
+import math
+import os
+import select
+import signal
+import socket
+import sys
+import threading
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
+from time import monotonic
+from typing import Any, TypeVar
+
+from ._errors import Interrupted, connection_error
+
+T = TypeVar("T")
+
+
+class OnThreads:
+    def __init__(self) -> None:
+        self._pid = os.getpid()
+        self._lock: Any = threading.RLock()  # is never nested, but knows its owner after Ctrl-C
+        self._inside: set[int] = set()
+
+    def is_inside(self) -> bool:
+        """Returns True if this thread is in the middle of run(), as a signal handler or a handler for logs may be."""
+        return threading.get_ident() in self._inside
+
+    def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        thread = threading.get_ident()
+        try:
+            self._inside.add(thread)
+            self._lock.acquire()
+            coroutine.send(None)
+        except StopIteration as end:
+            return end.value
+        finally:
+            try:
+                self._lock.release()
+            except RuntimeError:  # Ctrl-C has ended the wait for the lock
+                coroutine.close()
+            finally:
+                self._inside.discard(thread)
+        raise AssertionError("a rule of the client has awaited something other than its runtime")
+
+    def block(self, function: Callable[..., T], *args: Any) -> T:
+        """Calls a function while other threads may use the client."""
+        try:
+            self._lock.release()
+            return function(*args)
+        finally:
+            try:
+                self._lock.acquire()
+            except BaseException:
+                if not self._lock._is_owned():
+                    self._lock.acquire()
+                raise
+
+    async def connect(self, host: str, port: int, timeout_s: float) -> "SocketLink":
+        try:
+            return SocketLink(self, self.block(socket.create_connection, (host, port), max(timeout_s, 0.001)))
+        except OSError as error:
+            raise connection_error(error) from error
+
+    def signal(self) -> "ThreadSignal":
+        return ThreadSignal(self)
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        threading.Thread(target=self.run, args=[coroutine], name="hearsay", daemon=True).start()
+
+    def current_task(self) -> "ThreadTask":
+        return ThreadTask()
+
+    @contextmanager
+    def lend_thread(self) -> Iterator["ThreadTask"]:
+        """Only a signal interrupts a thread. Programs hardly use SIGURG, and a late one is ignored."""
+        task = ThreadTask()
+        with suppress(AttributeError, ValueError):  # this is Windows, or not the main thread
+            if signal.getsignal(signal.SIGURG) == signal.SIG_DFL:
+                signal.signal(signal.SIGURG, task.on_signal)
+                task.has_signal = True
+        try:
+            yield task
+        finally:
+            if task.has_signal:
+                signal.signal(signal.SIGURG, signal.SIG_DFL)
+
+    async def pause(self) -> None:
+        pass
+
+    async def call(self, function: Callable[..., object], *args: Any) -> Any:
+        result = self.block(self._call_outside, function, args)
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError(f"{function!r} has returned a coroutine; for coroutines, use AsyncClient")
+        return result
+
+    def _call_outside(self, function: Callable[..., object], args: tuple[Any, ...]) -> object:
+        thread = threading.get_ident()
+        try:
+            self._inside.discard(thread)
+            return function(*args)
+        finally:
+            self._inside.add(thread)
+            if os.getpid() != self._pid:
+                self._lock = threading.RLock()  # the function has forked, perhaps while another thread held the lock
+
+    async def call_aside(self, function: Callable[[], object]) -> Any:
+        result = self.block(function)
+        return self.block(asyncio.run, result) if inspect.iscoroutine(result) else result
+
+    def is_gone(self) -> bool:
+        return os.getpid() != self._pid or sys.is_finalizing()
+
+
+class ThreadTask:
+    def __init__(self) -> None:
+        self.has_signal = self._is_cancelled = False
+        self._thread = threading.get_ident()
+
+    def cancel(self) -> bool:
+        if self.has_signal:
+            self._is_cancelled = True
+            os.kill(os.getpid(), signal.SIGURG)
+        return self.has_signal
+
+    def on_signal(self, *_: object) -> None:
+        if self._is_cancelled and threading.get_ident() == self._thread:  # under gevent, any greenlet may get here
+            self._is_cancelled = False
+            raise Interrupted("the time for stopping the worker is up")
+
+
+class ThreadSignal:
+    __slots__ = ("_runtime", "_waiters")
+
+    def __init__(self, runtime: OnThreads) -> None:
+        self._runtime = runtime
+        self._waiters: dict[Any, None] = {}
+
+    async def wait(self, timeout_s: float = math.inf) -> None:
+        waiter = threading.Lock()
+        waiter.acquire()
+        try:
+            self._waiters[waiter] = None
+            self._runtime.block(waiter.acquire, True, max(timeout_s, 0) if timeout_s < threading.TIMEOUT_MAX else -1)
+        finally:
+            self._waiters.pop(waiter, None)
+
+    def notify_one(self) -> bool:
+        if not self._waiters:
+            return False
+        self._waiters.popitem()[0].release()
+        return True
+
+    def notify(self) -> None:
+        while self._waiters:
+            self._waiters.popitem()[0].release()
+
+
+class SocketLink:
+    """The socket never blocks, so that an answer can arrive while a large request is still leaving."""
+
+    def __init__(self, runtime: OnThreads, connected: socket.socket) -> None:
+        self._runtime, self._socket = runtime, connected
+        self._unsent: bytes | memoryview = b""
+        self._is_waiting = False
+        self._poll = select.poll() if hasattr(select, "poll") else None
+        self._events = 0
+        connected.setblocking(False)
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def __del__(self) -> None:
+        self._socket.close()
+
+    def write(self, data: bytes) -> None:
+        self._unsent = bytes(self._unsent) + data if self._unsent else data
+
+    async def read(self, timeout_s: float) -> bytes | None:
+        return self._runtime.block(self._transfer, timeout_s)
+
+    def _transfer(self, timeout_s: float) -> bytes | None:
+        deadline = monotonic() + timeout_s
+        while True:
+            if self._unsent:
+                self._send()
+            self._is_waiting = True
+            is_ready = self._wait(timeout_s if timeout_s > 0 else 0)
+            self._is_waiting = False
+            if is_ready:
+                try:
+                    return self._socket.recv(64 * 1024)
+                except BlockingIOError:
+                    pass
+                except OSError as error:
+                    raise connection_error(error) from error
+            if (timeout_s := deadline - monotonic()) <= 0:
+                return None
+
+    def _send(self) -> None:
+        try:
+            count = self._socket.send(self._unsent)
+        except BlockingIOError:
+            return
+        except OSError:  # the next read gets a refusal that the broker may have sent, or the error
+            count = len(self._unsent)
+        self._unsent = memoryview(self._unsent)[count:] if count < len(self._unsent) else b""
+
+    def _wait(self, timeout_s: float) -> object:
+        if not self._poll:
+            return any(select.select([self._socket], [self._socket] if self._unsent else [], [], timeout_s))
+        events = select.POLLIN | select.POLLOUT if self._unsent else select.POLLIN
+        if events != self._events:
+            self._poll.register(self._socket, events)
+            self._events = events
+        return self._poll.poll(timeout_s * 1000)
+
+    def can_resume(self) -> bool:
+        return self._is_waiting
+
+    def abort(self) -> None:
+        if not self._runtime.is_gone():  # in a child, shutdown() would also end the parent's connection
+            with suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        if self._unsent and not self._runtime.is_gone():
+            self._send()
+        self.abort()  # a child of fork() may hold a copy of the socket
+        self._socket.close()
