@@ -8,6 +8,7 @@ sends itself SIGTERM in the middle of a backlog STOPS times, and starts again wi
 import asyncio
 import itertools
 import json
+import math
 import os
 import signal
 import sys
@@ -25,8 +26,11 @@ def say(text):
 def perform(job):
     """Yields the seconds for which the handler has to sleep."""
     say(job.text)
-    if next(job_counter) == stop_at:
+    if (number := next(job_counter)) == stop_at:
         os.kill(os.getpid(), signal.SIGTERM)
+    # If the signal is late on a busy machine, this run must not use up the backlog of the others.
+    while number > stop_at + 20 and not job.stopping:
+        yield 0.02
     if job.text == "outlasts the stop":
         while not job.stopping:
             yield 0.02
@@ -60,7 +64,7 @@ async def run_async():
         await client.work(form, handle, **options)
 
 
-for stop_at in [*(1 + run * 37 % 120 for run in range(stops)), None]:
+for stop_at in [*(1 + run * 37 % 120 for run in range(stops)), math.inf]:
     job_counter = itertools.count(1)
     run_blocking() if form == "blocking" else asyncio.run(run_async())
     say("stopped")

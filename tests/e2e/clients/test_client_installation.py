@@ -1,5 +1,7 @@
 """Both packages install from the plain git URL of the repository."""
 
+import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -9,6 +11,8 @@ import pytest
 from support.client_packages import PYTHON, environment
 from support.cluster import ROOT
 from support.documents import source
+
+VERSION = re.search(r'HEARSAY_VERSION "(.*)"', source("include/hearsay.h"))[1]
 
 
 def run(folder, *command):
@@ -37,7 +41,7 @@ def test_pip_installs_from_the_git_url(url, broker, tmp_path):
     # Broken if pip installs an empty package, or one without its README, licence or types.
     offline = ["--no-index", "--no-build-isolation", "--no-cache-dir"]
     run(tmp_path, PYTHON, "-m", "pip", "--isolated", "install", *offline, "--target", "python", url)
-    [about] = tmp_path.glob("python/hearsay_client-*.dist-info")
+    about = tmp_path / f"python/hearsay_client-{VERSION}.dist-info"
     assert source("clients/python/README.md").strip() in (about / "METADATA").read_text()
     assert [path.read_text() for path in about.rglob("LICENSE")] == [source("LICENSE")]
     assert (tmp_path / "python/hearsay/py.typed").exists() and not list(tmp_path.rglob("TUTORIAL.md"))
@@ -53,6 +57,7 @@ def test_npm_installs_from_the_git_url(url, broker, tmp_path):
     run(tmp_path, "npm", "install", "--offline", "--no-audit", "--no-update-notifier", "--cache", "cache", url)
     folder = tmp_path / "node_modules/hearsay-client"
     assert source("clients/javascript/README.md") in [path.read_text() for path in folder.rglob("README.md")]
+    assert json.loads((folder / "package.json").read_text())["version"] == VERSION
     assert (folder / "LICENSE").read_text() == source("LICENSE")
     assert list(folder.rglob("api.d.ts")) and not list(folder.rglob("TUTORIAL.md"))
     for kind, load in ("module", "await import"), ("commonjs", "require"):

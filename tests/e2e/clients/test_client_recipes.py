@@ -132,7 +132,9 @@ def test_an_outbox_has_each_effect_once(language, cluster, modules, launch, tmp_
 
     # The ledger saves its progress before any order has come.
     quiet = start("ledger", right.url())
-    wait_for(lambda: right.publish("busy", "") and execute("ledger.db", "SELECT cursor FROM progress") != ["earliest"], 60)
+    wait_for(
+        lambda: right.publish("busy", "") and execute("ledger.db", "SELECT cursor FROM progress") != ["earliest"], 60
+    )
     quiet.kill()
     quiet.wait()
 
