@@ -18,6 +18,14 @@ export class Attempts {
   /** The number of failures since the operation last made progress. */
   failures = 0;
   pauseMsMax = PAUSE_MS_MAX;
+  /** The pauses keep the process alive. */
+  keepsAlive = true;
+  /**
+   * The broker to ask while the operation searches for its group. The search must not move the whole client, because a
+   * worker that finds itself at another broker would create a removed group again.
+   * @type {number | undefined}
+   */
+  #detour;
   /** The operation goes on even if no broker in reach has its group. */
   waitsForGroup = false;
   #refusedLogins = 0;
@@ -33,17 +41,22 @@ export class Attempts {
     this.deadline = now() + timeout;
   }
 
+  /** The broker of the next attempt. */
+  get index() {
+    return this.#detour ?? this.brokers.index;
+  }
+
   /** Forgets the failures, because the operation has made progress. */
   reset() {
     this.failures = this.#refusedLogins = 0;
     this.#hasReconnected = false;
-    this.#verdict = undefined;
+    this.#verdict = this.#detour = undefined;
     if (this.timeout < Infinity) this.deadline = now() + this.timeout;
   }
 
   /** @param {Call} call @param {Listener} listener */
   open(call, listener, budgetMs = this.deadline - now()) {
-    return (this.exchange = new Exchange(this.brokers, call, listener, budgetMs));
+    return (this.exchange = new Exchange(this.brokers, this.index, call, listener, budgetMs));
   }
 
   /**
@@ -112,7 +125,8 @@ export class Attempts {
       throw error;
     }
     if (!needsToken) this.#refusedLogins = 0;
-    brokers.leave(exchange.index);
+    if (error.code === "no_group" || this.#detour !== undefined) this.#detour = (exchange.index + 1) % urls.length;
+    else brokers.leave(exchange.index);
     if (brokers.hasAnswered && this.#verdict?.code === "http_error") this.#verdict = undefined;
     if (++this.failures >= urls.length && this.#verdict) throw this.#verdict;
 
@@ -125,6 +139,6 @@ export class Attempts {
       failing.add(exchange.index);
       brokers.report(new HearsayError(error.code, `${problem}; retrying`, {status: error.status}));
     }
-    await sleep(jitteredMs, signal);
+    await sleep(jitteredMs, signal, this.keepsAlive);
   }
 }

@@ -38,7 +38,7 @@ const LINE_CHARACTERS_MAX = 128 * 1024 * 1024; // holds the largest message, eve
 /** @implements {Receiver} */
 export class Exchange {
   status = 0;
-  /** The exchange has failed only because the other side had closed an idle connection. */
+  /** The connection was idle before the last request or line, and the other side has closed it without an answer. */
   wasIdle = false;
   isClosed = false;
   #brokers;
@@ -51,6 +51,7 @@ export class Exchange {
   #unfinished = "";
   #timer;
   #isExpecting = true;
+  #isFreshlyUsed = false;
   #heardAt = now();
   #waitMs;
   #uploadMs;
@@ -58,11 +59,11 @@ export class Exchange {
   #probes;
 
   /**
-   * @param {Brokers} brokers @param {Call} call @param {Listener} listener
+   * @param {Brokers} brokers @param {number} index @param {Call} call @param {Listener} listener
    * @param {number} budgetMs the time that the caller has left; a short one makes the exchange less patient
    */
-  constructor(brokers, call, listener, budgetMs) {
-    this.index = brokers.index;
+  constructor(brokers, index, call, listener, budgetMs) {
+    this.index = index;
     this.#brokers = brokers;
     this.#call = call;
     this.#listener = listener;
@@ -85,8 +86,7 @@ export class Exchange {
     const {path, body, method = body === undefined ? "GET" : "POST", isStream, staysOpen, isBackground} = this.#call;
     const {transport} = this.#brokers;
     /** Hearsay-Login-Form keeps a browser from opening its password dialog. @type {Record<string, string>} */
-    const headers = {Accept: isStream || this.#call.headers ? "application/x-ndjson" : "application/json"};
-    headers["Hearsay-Login-Form"] = "1";
+    const headers = {Accept: isStream ? "application/x-ndjson" : "application/json", "Hearsay-Login-Form": "1"};
     if (login) headers.Authorization = login;
     if (body !== undefined) headers["Content-Type"] = "application/x-www-form-urlencoded";
     Object.assign(headers, this.#call.headers);
@@ -100,6 +100,7 @@ export class Exchange {
 
   /** Continues an open request, or ends it with an empty text. @param {string} text */
   write(text) {
+    this.#isFreshlyUsed ||= !this.#isExpecting;
     this.#uploadMs = (this.#isExpecting ? this.#uploadMs : 0) + text.length / UPLOAD_BYTES_PER_MS;
     this.expect(true);
     this.#link?.write?.(text);
@@ -148,6 +149,7 @@ export class Exchange {
 
   /** @param {string} text */
   onText(text) {
+    this.#isFreshlyUsed = false;
     this.#heardAt = now();
     if (this.#call.isStream) this.#waitMs = KEEP_ALIVE_MS;
     const texts = this.#isProblem ? [text] : text.split("\n");
@@ -167,7 +169,7 @@ export class Exchange {
 
   /** @param {any} [cause] */
   onEnd(cause, wasIdle = false) {
-    this.wasIdle = wasIdle;
+    this.wasIdle = wasIdle || this.#isFreshlyUsed;
     if (cause) return this.#fail(describe(cause.cause ?? cause), cause);
     if (this.#isProblem) {
       try {

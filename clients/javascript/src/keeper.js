@@ -45,6 +45,11 @@ export class Keeper {
     this.leases.delete(lease);
   }
 
+  /** Returns true if the job may have gone to another worker. @param {Lease} lease */
+  hasLapsed(lease) {
+    return now() - lease.renewedAt > (this.#leaseMs ?? Infinity);
+  }
+
   /** Makes the keeper ask for the group's lease again, since somebody may have shortened it. */
   doubt() {
     if (this.#leaseMs === undefined) return;

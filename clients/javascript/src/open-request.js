@@ -57,6 +57,7 @@ export class OpenRequest {
     /** @type {Exchange} */
     const exchange = new Exchange(
       brokers,
+      index,
       {...call, body: "\n", staysOpen: true, isBackground: true},
       {
         onLines: lines => {

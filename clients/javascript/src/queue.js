@@ -25,7 +25,7 @@ const SENT_LINES_MAX = 1000;
 const SENT_CHARACTERS = 256 * 1024;
 const COPIES_WAIT_MS_MAX = 5000;
 const HEADER_CURSOR = /^[\w-]{1,1500}$/;
-const NDJSON = {"Content-Type": "application/x-ndjson"};
+const NDJSON = {Accept: "application/x-ndjson", "Content-Type": "application/x-ndjson"};
 
 /**
  * @typedef {object} Entry
@@ -91,6 +91,7 @@ export class Queue {
     this.#brokers = brokers;
     this.#causes = causes;
     this.#attempts = new Attempts(brokers);
+    this.#attempts.keepsAlive = false;
     this.#attempts.pauseMsMax = Math.min(this.#attempts.pauseMsMax, brokers.timeout / 4);
     this.#openRequest = new OpenRequest(brokers, exchange => this.#isCarrying(exchange));
     // The broker has to report missing copies before the client gives up.

@@ -83,15 +83,18 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
       const page = (await ask(next)) ?? {};
       const {messages = [], gaps = []} = page;
       for (let at = 0; at <= messages.length; at++) {
-        for (const gap of gaps) if (gap.at === at) await onGap({...gap, cursor: page.cursor});
+        // The page's cursor would skip the messages that follow a gap.
+        for (const gap of gaps)
+          if (gap.at === at) await onGap({...gap, cursor: at < messages.length ? cursor : page.cursor});
         if (signal?.aborted) return;
         if (at === messages.length) break;
         causes.noteRead(range, page.cursor, messages[at].lamport);
         yield new Message(messages[at], at === messages.length - 1 ? page.cursor : undefined);
       }
+      cursor = page.cursor;
       const isLast = !newestId || messages.length + gaps.length === 0 || messages.some(({id}) => id === newestId);
       if (isRange) next = page.next ? {...range, page: page.next} : undefined;
-      else next = isLast ? undefined : {cursor: page.cursor, wait: 0};
+      else next = isLast ? undefined : {cursor, wait: 0};
     }
   } catch (error) {
     if (!signal?.aborted) throw error;

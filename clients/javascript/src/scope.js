@@ -5,6 +5,8 @@ import {Timer} from "./time.js";
 
 /** @typedef {AbortSignal | Scope} Signal */
 
+const CATCH_UP_MS = 200; // the time to read the answers that have arrived while the event loop was blocked
+
 /**
  * The listeners of each AbortSignal share one real listener, because Node.js warns about more than ten.
  * @type {WeakMap<AbortSignal, Scope>}
@@ -28,10 +30,14 @@ export class Scope {
     this.#leaveParent = onAbort(parent, () => this.abort(parent?.reason));
   }
 
-  /** Aborts the scope after this time, unless an earlier limit does. @param {number} ms */
-  limit(ms) {
+  /** Aborts the scope after this time, unless it has a limit already. @param {number} ms */
+  limit(ms, keepsAlive = true) {
     if (this.aborted || this.#timer?.isRunning) return this;
-    this.#timer = new Timer(() => this.abort(new Error(`no answer within ${Math.round(ms)} ms`))).start(ms);
+    const expire = () => this.abort(new Error(`no answer within ${Math.round(ms)} ms`));
+    this.#timer = new Timer(blockedMs => {
+      if (blockedMs) this.#timer = new Timer(expire, keepsAlive).start(Math.min(ms, CATCH_UP_MS));
+      else expire();
+    }, keepsAlive).start(ms);
     return this;
   }
 
@@ -68,6 +74,6 @@ function scopeOf(signal) {
 }
 
 /** Resolves after the time, or earlier if the signal aborts. @param {number} ms @param {Signal} [signal] */
-export function sleep(ms, signal) {
-  return new Promise(resolve => onAbort(new Scope(signal).limit(ms), () => resolve(undefined)));
+export function sleep(ms, signal, keepsAlive = true) {
+  return new Promise(resolve => onAbort(new Scope(signal).limit(ms, keepsAlive), () => resolve(undefined)));
 }

@@ -68,7 +68,7 @@ export class Settler {
    * @param {(item: Item, error?: unknown) => void} finish
    */
   async #attempt(attempts, action, items, finish) {
-    const {index} = this.#brokers;
+    const {index} = attempts;
     const [verb] = action.split("&", 1);
     /** @param {string} form */
     const ask = form =>

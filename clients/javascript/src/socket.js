@@ -36,6 +36,7 @@ export class Pool {
 
   /** @param {Request} request @param {Receiver} receiver @returns {Link} */
   open(request, receiver) {
+    this.#sweep(); // timers do not run while a process is frozen, as on a serverless platform
     return (this.idle.pop() ?? new Connection(this)).send(request, receiver);
   }
 
@@ -48,7 +49,7 @@ export class Pool {
 
   #sweep() {
     while (this.idle.length > 0 && now() - this.idle[0].idleSince >= IDLE_MS / 2) this.idle[0].destroy();
-    if (this.idle.length > 0) this.#sweeper.start(IDLE_MS / 2);
+    if (this.idle.length > 0 && !this.#sweeper.isRunning) this.#sweeper.start(IDLE_MS / 2);
   }
 }
 
@@ -150,8 +151,11 @@ class Connection {
   /** @param {unknown} cause */
   #fail(cause) {
     const receiver = this.#receiver;
+    const wasIdle = this.idleSince > 0 && this.#parser.status === 0;
     this.destroy();
-    receiver?.onEnd(cause, this.idleSince > 0 && this.#parser.status === 0);
+    // The other idle connections are older, so the next attempt needs a new one.
+    if (wasIdle) for (const other of [...this.#pool.idle]) other.destroy();
+    receiver?.onEnd(cause, wasIdle);
   }
 
   destroy() {

@@ -53,9 +53,9 @@ export class Transport {
   /** @param {number} index @param {Request} request @param {Receiver} receiver @returns {Link} */
   open(index, request, receiver, isStream = false) {
     const url = this.#urls[index];
-    const useFetch = () => openFetch(this.#fetch, url, request, receiver);
+    const useFetch = (/** @type {Receiver} */ target) => openFetch(this.#fetch, url, request, target);
     if (this.#pools && this.usesSockets(index)) return this.#pools[index].open(request, receiver);
-    return isStream && this.#hasWebSockets ? openWebSocket(url, request, receiver, useFetch) : useFetch();
+    return isStream && this.#hasWebSockets ? openWebSocket(url, request, receiver, useFetch) : useFetch(receiver);
   }
 }
 

@@ -4,14 +4,17 @@
 /** @import {Link, Receiver, Request} from "./link.js" */
 import {Timer} from "./time.js";
 
-const HANDSHAKE_MS = 5000;
+const HANDSHAKE_MS = 7000; // Chromium delays a handshake by up to 5 s after others have failed
 const BUFFER_CHARACTERS = 4 * 1024 * 1024;
+
+/** The URLs of the brokers whose last WebSocket has worked. @type {Set<string>} */
+const working = new Set();
 
 /**
  * A WebSocket has no back-pressure. If too much arrives during a pause, the link ends, and the reader resumes later
  * from its cursor.
  * @param {string} url @param {Request} request @param {Receiver} receiver
- * @param {() => Link} fallBack is called if the WebSocket cannot be opened
+ * @param {(receiver: Receiver) => Link} fallBack is called if the WebSocket cannot be opened
  * @returns {Link}
  */
 export function openWebSocket(url, {path, body, headers}, receiver, fallBack) {
@@ -20,7 +23,7 @@ export function openWebSocket(url, {path, body, headers}, receiver, fallBack) {
   try {
     socket = new /** @type {any} */ (globalThis).WebSocket(`${url.replace("http", "ws")}/stream`, "hearsay.v1");
   } catch {
-    return fallBack();
+    return fallBack(receiver);
   }
   /** @type {Link | undefined} */
   let fallback;
@@ -35,14 +38,21 @@ export function openWebSocket(url, {path, body, headers}, receiver, fallBack) {
 
   function giveUp() {
     close();
-    fallback = fallBack();
+    // A WebSocket also fails just before a broker returns. If the plain request then succeeds, it would keep one of the
+    // six connections for ever, so a WebSocket that has worked gets a second try.
+    fallback = fallBack({
+      onHead: (status, type) =>
+        status === 200 && working.delete(url) ? receiver.onEnd() : receiver.onHead(status, type),
+      onText: text => receiver.onText(text),
+      onEnd: cause => receiver.onEnd(cause),
+    });
   }
 
   const handshake = new Timer(giveUp).start(HANDSHAKE_MS);
-  socket.onclose = giveUp;
+  socket.onclose = () => (hasHead ? receiver.onEnd() : giveUp());
   socket.onopen = () => {
     handshake.stop();
-    socket.onclose = () => receiver.onEnd(hasHead ? undefined : new Error("the WebSocket closed without an answer"));
+
     socket.send(JSON.stringify({authorization: headers.Authorization}));
     socket.send(JSON.stringify({get: body ? `/topics?${body}` : path}));
   };
@@ -51,6 +61,7 @@ export function openWebSocket(url, {path, body, headers}, receiver, fallBack) {
     const status = hasHead ? 200 : readStatus(text);
     if (!hasHead) receiver.onHead(status, status === 200 ? "application/x-ndjson" : "application/problem+json");
     hasHead = true;
+    working.add(url);
     room -= text.length;
     receiver.onText(text);
     if (room < 0 && socket.onmessage) receiver.onEnd();

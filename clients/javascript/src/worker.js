@@ -13,7 +13,7 @@ import {Job, Lease} from "./job.js";
 import {Keeper} from "./keeper.js";
 import {onAbort, Scope, sleep} from "./scope.js";
 import {Settler} from "./settler.js";
-import {checkTimeout, now, Timer} from "./time.js";
+import {checkTimeout, now, soon, Timer} from "./time.js";
 import {encodeDuration, encodeForm} from "./wire.js";
 
 const TAKE_WAIT_S = 2;
@@ -85,6 +85,7 @@ export class Worker {
       const declaring = new Attempts(brokers, stopping);
       await declareGroup(declaring, this.#path, form);
       known = {index: declaring.exchange?.index ?? -1, isCurrent: true};
+      attempts.reset();
     };
     if (form) await declare();
 
@@ -93,7 +94,7 @@ export class Worker {
         await new Promise(resolve => (this.#wake = resolve));
         continue;
       }
-      const {index} = brokers;
+      const {index} = attempts;
       const body = `wait=${waitS}&limit=${Math.min(slots - this.#busySlots, TAKE_LIMIT_MAX)}`;
       let answer;
       try {
@@ -111,6 +112,7 @@ export class Worker {
         await (canDeclare ? declare() : attempts.recover(error));
         continue;
       }
+      if (attempts.index !== brokers.index) brokers.index = index; // the search for the group has ended here
       known = {index, isCurrent: true};
       attempts.reset();
       await this.#startJobs(answer?.messages ?? []);
@@ -128,8 +130,10 @@ export class Worker {
     for (const lease of leases) {
       if (lease !== leases[0] && now() - yieldedAt > STARTING_MS) {
         await sleep(1);
+        await new Promise(resolve => soon(() => resolve(undefined)));
         yieldedAt = now();
       }
+      if (this.#keeper.hasLapsed(lease)) lease.abort();
       if (this.#stopping.aborted || lease.isAborted) this.#settle(lease, GIVE_BACK);
       else this.#runJob(lease);
     }
@@ -185,7 +189,11 @@ export class Worker {
     lease.timeLimit?.stop();
     lease.abort();
     this.#limitDrain();
-    const onResult = (/** @type {unknown} */ error) => {
+    const onResult = (/** @type {any} */ error) => {
+      if (error?.code === "bad_parameter" && action.startsWith("later&") && action !== GIVE_BACK) {
+        action = this.#fail(lease, new RangeError(`the delay of RetryLater is invalid: ${error.message}`));
+        return this.#settler.add(action, {id, token, onResult});
+      }
       if (error) this.#brokers.report(new Error(`job ${id} may run again: ${describe(error)}`));
       if (error) this.#keeper.doubt();
       this.#wasSlow ||= now() - sentAt >= SLOW_MS;
@@ -200,7 +208,6 @@ export class Worker {
     if (this.#stopping.aborted) return;
     const {stopTimeout} = this.#options;
     this.#stopping.abort(reason);
-    this.#takeCutoff.limit(DRAIN_MS);
     if (stopTimeout !== undefined) this.#stopTimer.start(stopTimeout);
     for (const lease of this.#keeper.leases) lease.abort(reason);
     this.#limitDrain();
@@ -209,7 +216,9 @@ export class Worker {
 
   /** With a stopTimeout, the results may use the rest of that time to reach a broker. */
   #limitDrain() {
-    if (!this.#stopping.aborted || this.#keeper.leases.size > 0 || this.#options.stopTimeout !== undefined) return;
+    if (!this.#stopping.aborted || this.#keeper.leases.size > 0) return;
+    this.#takeCutoff.limit(DRAIN_MS);
+    if (this.#options.stopTimeout !== undefined) return;
     this.#settler.timeout = Math.min(this.#settler.timeout, DRAIN_MS);
     this.#cutoff.limit(DRAIN_MS);
   }
