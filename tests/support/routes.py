@@ -74,6 +74,7 @@ ASKED = {
     "GET /metrics": ("/metrics", "", None, 200),
     "GET /openapi.json": ("/openapi.json", "", None, 200),
     "GET /rates": ("/rates", "", None, 200),
+    "GET /stream": ("/stream", "", None, 426),
     "GET /mqtt": ("/mqtt", "", None, 426),
     "GET /peer": ("/peer", "", None, 426),
 }

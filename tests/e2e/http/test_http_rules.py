@@ -282,12 +282,12 @@ def test_transfer_codings(broker, coding, status):
         assert status == 201 or raw.rest() == b""
 
 
-@pytest.mark.parametrize("path", ["/mqtt", "/"])
-def test_upgrades(broker, path):
+@pytest.mark.parametrize("path, protocol", [("/mqtt", ""), ("/", ""), ("/stream", ""), ("/stream", "Sec-WebSocket-Protocol: hearsay.v1\r\n")])
+def test_upgrades(broker, path, protocol):
     # Broken if a client that offers several protocols got none, or one that it did not offer.
     def upgrade(method="GET", upgrade="Upgrade: websocket\r\n", version="13"):
         with Raw(broker) as raw:
-            raw.send(f"{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: keep-alive, Upgrade\r\n{upgrade}"
+            raw.send(f"{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: keep-alive, Upgrade\r\n{upgrade}{protocol}"
                      f"Sec-WebSocket-Version: {version}\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n".encode())
             return raw.answer()[:2] if method == "GET" else (int(raw.line().split(b" ")[1]), None)
     for offer in ("Upgrade: websocket\r\n", "Upgrade: h2c, WebSocket\r\n", "Upgrade: h2c\r\nUpgrade: websocket\r\n"):
@@ -295,9 +295,9 @@ def test_upgrades(broker, path):
         assert (status, fields["upgrade"], fields["connection"]) == (101, "websocket", "Upgrade")
     status, fields = upgrade(version="8")
     assert (status, fields["upgrade"], fields["sec-websocket-version"]) == (426, "websocket", "13")
-    assert upgrade("HEAD")[0] == (426 if path == "/mqtt" else 200)
+    assert upgrade("HEAD")[0] == (200 if path == "/" else 426)
     with Raw(broker) as raw:
-        raw.send(f"GET {path} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nExpect: 100-continue\r\n"
+        raw.send(f"GET {path} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n{protocol}Expect: 100-continue\r\n"
                  "Content-Length: 1\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n".encode())
         assert raw.answer()[0] == 100
         raw.send(b"x")

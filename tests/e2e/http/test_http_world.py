@@ -28,6 +28,7 @@ PATHS = {
     "/readyz": "GET, HEAD, OPTIONS",
     "/": "GET, HEAD, OPTIONS",
     "/metrics": "GET, HEAD, OPTIONS",
+    "/stream": "GET, HEAD, OPTIONS",
     "/mqtt": "GET, HEAD, OPTIONS",
     "/peer": "GET, HEAD, OPTIONS",
 }
