@@ -4,7 +4,7 @@ bool
 http_header_find(const struct http_headers *h, struct str name, struct str *value)
 {
     for (uint32_t i = 0; i < h->count; i++) {
-        if (str_eq_nocase(h->at[i].name, name)) {
+        if (h->at[i].name.n == name.n && str_eq_nocase(h->at[i].name, name)) {
             *value = h->at[i].value;
             return true;
         }

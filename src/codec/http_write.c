@@ -101,15 +101,24 @@ put_u64(struct put *p, uint64_t value)
     put(p, (struct str){(const uint8_t *)text, digits_u64(text, value)});
 }
 
+/* Ends the line of a header. */
+static void
+put_value(struct put *p, struct str value)
+{
+    if (p->err == ERR_OK && !http_is_field_value(value))
+        p->err = ERR_INVALID;
+    put(p, value);
+    put(p, STR("\r\n"));
+}
+
 static void
 put_header(struct put *p, struct str name, struct str value)
 {
-    if (p->err == ERR_OK && (!http_is_token(name) || !http_is_field_value(value)))
+    if (p->err == ERR_OK && !http_is_token(name))
         p->err = ERR_INVALID;
     put(p, name);
     put(p, STR(": "));
-    put(p, value);
-    put(p, STR("\r\n"));
+    put_value(p, value);
 }
 
 static enum err
@@ -155,8 +164,10 @@ put_head(struct put *p, const struct http_answer *a)
     put(p, STR(" "));
     put(p, str_of(http_status_text(a->status)));
     put(p, STR("\r\n"));
-    if (a->content_type.n > 0)
-        put_header(p, STR("Content-Type"), a->content_type);
+    if (a->content_type.n > 0) {
+        put(p, STR("Content-Type: "));
+        put_value(p, a->content_type);
+    }
     put_length(p, a->framing, a->content_length);
     put_connection(p, a);
     if (a->date.n > 0) {

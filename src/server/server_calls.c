@@ -588,6 +588,12 @@ server_hosts_told(struct server *s)
     return &s->conns.hosts_told;
 }
 
+struct text_caches *
+server_text_caches(struct server *s)
+{
+    return &s->conns.texts;
+}
+
 bool
 server_is_rebuilding(const struct server *s)
 {

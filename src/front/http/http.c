@@ -733,11 +733,9 @@ front_open(struct conn *c)
     buf_init(&h->in, IN_BYTES_MAX);
     buf_init(&h->head, 0);
     buf_init(&h->body, 0);
-    buf_init(&h->cursor, 0);
     buf_init(&h->text, 0);
     buf_init(&h->origin, 0);
     vector_init(&h->after_vector);
-    vector_init(&h->cursor_of);
     h->timer = HTTP_TIMER_HEAD; /* the server has set it */
     h->tag   = cursor_cluster_tag(facts->cluster);
     render(&h->origin, facts->host);
@@ -791,11 +789,10 @@ front_close(struct conn *c)
     buf_fini(&h->in);
     buf_fini(&h->head);
     buf_fini(&h->body);
-    buf_fini(&h->cursor);
+    cursor_cache_clear(&h->cursor);
     buf_fini(&h->text);
     buf_fini(&h->origin);
     vector_fini(&h->after_vector);
-    vector_fini(&h->cursor_of);
     mem_free(h->page);
     mem_free(h);
     conn_set_state(c, NULL);

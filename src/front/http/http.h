@@ -14,6 +14,7 @@
 #include "front/front.h"
 #include "front/http/http_login.h"
 #include "front/http/parameters.h"
+#include "front/http/text_cache.h"
 
 enum {
     HTTP_DUE_MAX           = 64,   /* publishes of a conn that are not answered: then it waits */
@@ -127,14 +128,12 @@ struct http_conn {
     uint32_t             user_answers; /* that records of users still get */
     bool                 user_waits, user_removed; /* for the last of them; one was removed */
     uint32_t             tag;
-    uint32_t             requests;  /* begun so far */
-    bool                 counted;   /* the one in front is among them */
-    struct http_problem  refusal;   /* of its login, which is tried once; status 0: none */
-    struct buf           origin;    /* "host:port" of this broker, as messages carry it */
-    char                *page;      /* see http_is_member_page(); NULL: none */
-    struct vector        cursor_of; /* what `cursor` is the text of */
-    uint64_t             cursor_stamp;
-    struct buf           cursor;
+    uint32_t             requests; /* begun so far */
+    bool                 counted;  /* the one in front is among them */
+    struct http_problem  refusal;  /* of its login, which is tried once; status 0: none */
+    struct buf           origin;   /* "host:port" of this broker, as messages carry it */
+    char                *page;     /* see http_is_member_page(); NULL: none */
+    struct cursor_cache  cursor;
     struct buf           text; /* scratch: a body being made */
 
     const struct solo_call *call; /* NULL if none is running */
@@ -270,7 +269,7 @@ void     http_after_awaited(struct conn *c, struct http_conn *h, bool reached);
 /* How that ended, once for each.  False: it was given up; *after then is what receipts cover
  * besides what is here.  By vector_init() in any case. */
 bool http_after_take(struct http_conn *h, struct vector *after, uint64_t *stamp);
-/* Of a receipt that is written now; borrowed as http_cursor_text(). */
+/* Of a receipt that is written now; borrowed until the next receipt of any connection. */
 struct str http_receipt_cursor(struct conn *c, struct http_conn *h, const struct outcome *o,
                                struct vector *after, uint64_t after_stamp);
 /* Do If-Match and If-None-Match forbid a publish (RFC 9110 13.1)?  status 0: no. */

@@ -65,6 +65,7 @@ struct http_lines {
     struct line_due     *due;          /* LINES_COPIES_MAX of them; NULL: none was needed */
     bool                 awaiting;     /* copies of `first` */
     bool                 has_defaults; /* a line may need other options than it says itself */
+    bool                 had_options;  /* the previous line had a key or headers */
     struct publish_options
                         options; /* of the request, without `after` and the key, which is here: */
     struct buf          key;     /* scratch behind key_bytes: the number of the line */
@@ -434,6 +435,9 @@ read_simple(struct conn *c, struct http_lines *l, struct str line, struct line_r
     if (l->in.n > l->piece.n ||
         parsed_take(conn_parsed(c), line_simple_parse,
                     str_cut(l->piece, l->piece.n - l->in.n, l->piece.n), &simple) != line.n) {
+        /* The lines of a request are alike, and a line that is not simple would be parsed twice. */
+        if (l->had_options)
+            return false;
         buf_reset(&l->room);
         CHECK(buf_room(&l->room, line.n, &room) == ERR_OK);
         if (!line_simple_read(line, room, &simple))
@@ -509,6 +513,8 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
         read.why = line_object_read(server_facts(conn_server(c)), buf_str(&l->meta), &l->room,
                                     &l->headers, line, &read);
     const char *why = read.why;
+    l->had_options =
+        read.options.key.n > 0 || (read.args.headers.n > 0 && !read.options.is_deferred);
     choose_key(l, &read.options);
     if (!why && l->objects && publish_options_can_fail(&read.options)) {
         struct http_problem p =

@@ -128,12 +128,12 @@ http_options_list_headers(struct buf *out)
 static struct str
 add_lower_case(struct buf *out, struct str s)
 {
-    size_t before = out->n;
-    for (size_t i = 0; i < s.n; i++) {
-        uint8_t b = s.p[i] >= 'A' && s.p[i] <= 'Z' ? (uint8_t)(s.p[i] | 0x20) : s.p[i];
-        render(out, (struct str){&b, 1});
-    }
-    return str_cut(buf_str(out), before, out->n);
+    uint8_t *room;
+    CHECK(buf_room(out, s.n, &room) == ERR_OK);
+    for (size_t i = 0; i < s.n; i++)
+        room[i] = s.p[i] >= 'A' && s.p[i] <= 'Z' ? (uint8_t)(s.p[i] | 0x20) : s.p[i];
+    buf_grew(out, s.n);
+    return (struct str){room, s.n};
 }
 
 /* Returns true if the stored headers have a line with this name. */

@@ -132,7 +132,7 @@ http_receipt_cursor(struct conn *c, struct http_conn *h, const struct outcome *o
         v     = after;
         stamp = after_stamp > stamp ? after_stamp : stamp;
     }
-    return http_cursor_text(h, v, stamp);
+    return cursor_cache_text(&server_text_caches(conn_server(c))->receipt_cursor, h->tag, v, stamp);
 }
 
 /* ---- the call ---- */

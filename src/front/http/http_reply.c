@@ -2,7 +2,6 @@
 #include "front/http/http.h"
 
 #include "base/check.h"
-#include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/http/http_socket.h"
 #include "front/http/page_draft.h"
@@ -41,6 +40,13 @@ add_common(const struct http_reply_as *as, uint16_t status, struct http_header *
             "Hearsay-Ignored, Hearsay-Skipped, ETag, Allow, Date, *"),
     };
     return n;
+}
+
+static struct str
+current_date(const struct conn *c)
+{
+    struct server *s = conn_server(c);
+    return date_cache_text(&server_text_caches(s)->date, server_wall(s));
 }
 
 static void
@@ -106,7 +112,6 @@ void
 http_write(struct conn *c, const struct http_reply_as *as, const struct http_said *said)
 {
     struct http_header header[HTTP_EXTRA_MAX + COMMON_MAX];
-    char               date[HTTP_DATE_BYTES];
     size_t             n = 0;
     CHECK(said->extra_count <= HTTP_EXTRA_MAX);
     while (n < said->extra_count) {
@@ -114,14 +119,13 @@ http_write(struct conn *c, const struct http_reply_as *as, const struct http_sai
         n++;
     }
     n += add_common(as, said->status, header + n);
-    http_date(server_wall(conn_server(c)), date);
     struct http_answer a = {
         .status        = said->status,
         .version_minor = as->version_minor,
         .keep_alive    = as->keep_alive,
         .head          = as->head,
         .content_type  = said->type,
-        .date          = str_of(date),
+        .date          = current_date(c),
         .header        = header,
         .header_count  = n,
         .lines         = said->lines,
@@ -150,18 +154,16 @@ http_write_stream_head_with(struct conn *c, const struct http_reply_as *as, stru
                             const struct http_header *extra, uint32_t extra_count)
 {
     struct http_header      header[COMMON_MAX + HTTP_EXTRA_MAX];
-    char                    date[HTTP_DATE_BYTES];
     const struct http_conn *h = conn_state(c);
     if (h->socket)
         return;
-    http_date(server_wall(conn_server(c)), date);
     struct http_answer a = {
         .status        = 200,
         .version_minor = as->version_minor,
         .keep_alive    = as->keep_alive && as->version_minor > 0,
         .framing       = as->version_minor > 0 ? FRAMING_CHUNKED : FRAMING_UNTIL_CLOSE,
         .content_type  = type,
-        .date          = str_of(date),
+        .date          = current_date(c),
         .header        = header,
         .header_count  = add_common(as, 200, header),
     };
@@ -312,24 +314,14 @@ http_refuse_parameter(struct conn *c, const char *detail)
 struct str
 http_cursor_text(struct http_conn *h, const struct vector *v, uint64_t stamp)
 {
-    bool same = h->cursor.n > 0 && stamp == h->cursor_stamp && v->count == h->cursor_of.count &&
-                (v->count == 0 || memcmp(v->at, h->cursor_of.at, v->count * sizeof *v->at) == 0);
-    if (!same) {
-        CHECK(vector_copy(&h->cursor_of, v) == ERR_OK);
-        h->cursor_stamp = stamp;
-        buf_reset(&h->cursor);
-        CHECK(cursor_encode(&h->cursor, h->tag, stamp, v) == ERR_OK);
-    }
-    return buf_str(&h->cursor);
+    return cursor_cache_text(&h->cursor, h->tag, v, stamp);
 }
 
 void
 http_cursor_forget(struct http_conn *h)
 {
-    if (h->cursor.cap > HTTP_KEEP_BYTES) {
-        buf_clear_free(&h->cursor);
-        vector_fini(&h->cursor_of);
-    }
+    if (h->cursor.text.cap > HTTP_KEEP_BYTES)
+        cursor_cache_clear(&h->cursor);
     if (h->after_vector.cap * sizeof *h->after_vector.at > HTTP_KEEP_BYTES &&
         h->after == HTTP_AFTER_NONE)
         vector_fini(&h->after_vector);

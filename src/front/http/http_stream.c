@@ -78,7 +78,7 @@ place(struct conn *c, struct http_conn *h, struct str *cursor)
 {
     if (!http_poll_cursor(c, h, cursor))
         return false;
-    h->poll->sent_cursor_hash = cursor_note(&h->cursor_of, h->cursor_stamp);
+    h->poll->sent_cursor_hash = cursor_note(&h->cursor.vector, h->cursor.stamp);
     return true;
 }
 
@@ -203,8 +203,8 @@ http_stream_ping(struct conn *c, struct http_conn *h)
         render(&h->text, STR(":\n\n"));
         say(c, h);
     }
-    if (!sse ||
-        (http_poll_cursor(c, h, &cursor) && cursor_note(&h->cursor_of, h->cursor_stamp) != said))
+    if (!sse || (http_poll_cursor(c, h, &cursor) &&
+                 cursor_note(&h->cursor.vector, h->cursor.stamp) != said))
         say_place(c, h);
     http_cursor_forget(h);
 }

@@ -36,6 +36,7 @@ connections_fini(struct connections *all)
     pool_fini(&all->pool);
     pool_fini(&all->subs);
     pool_fini(&all->waits);
+    cursor_cache_clear(&all->texts.receipt_cursor);
     buf_fini(&all->refusal);
     buf_fini(&all->piece_text);
     buf_fini(&all->piece_chunk);

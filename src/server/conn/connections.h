@@ -7,6 +7,7 @@
 
 #include "base/pool.h"
 #include "front/http/hosts.h"
+#include "front/http/text_cache.h"
 #include "io/tls.h"
 #include "server/conn/conn.h"
 #include "server/conn/deliver.h"
@@ -109,6 +110,7 @@ struct connections {
     struct loop_timer   refusals_timer; /* runs while the log owes a sum */
 
     struct hosts_logged hosts_told; /* unknown names in Host headers that were logged already */
+    struct text_caches  texts;
 
     struct tls_keys *tls; /* certificate and cluster key; NULL if neither is configured */
     struct tls_watch tls_watch;
