@@ -22,6 +22,7 @@ from ._wire import Line
 SILENCE_S = 10  # a broker whose answer is this late counts as lost
 PATIENCE_S = 2  # a call with a short timeout has less
 PROBE_S = 2  # the longest wait for /readyz
+READY_S = 1
 PAUSE_S_MIN, PAUSE_S_MAX = 0.05, 2
 UNFIT = (None, 502, 503, 504)  # results of a probe; any other status comes from a proxy that hides /readyz
 
@@ -60,6 +61,7 @@ class Brokers:
         self.streams: dict[Exchange, int] = {}  # endless answers, each with the index of its broker
         self._probes: dict[tuple[int, str], Probe] = {}
         self._probed = runtime.signal()
+        self._checked_at = -math.inf
 
     def close(self) -> None:
         self.scope.close()
@@ -111,7 +113,15 @@ class Brokers:
         await scope.wait_until(self._probed, is_decided, timeout_s)
         return first_ready()
 
-    async def leave_if_unready(self, scope: Scope, index: int, unfit: Container[int] = (), query: str = "") -> bool:
+    async def prefer_ready(self) -> None:
+        """Prepares a single read. A program that reads often pays for one probe in READY_S."""
+        if monotonic() >= self._checked_at + READY_S:
+            await self.leave_if_unready(self.scope, self.index, timeout_s=min(PROBE_S, self.timeout / 4))
+            self._checked_at = monotonic()
+
+    async def leave_if_unready(
+        self, scope: Scope, index: int, unfit: Container[int] = (), query: str = "", timeout_s: float = PROBE_S
+    ) -> bool:
         """Moves to a ready broker if this one is not ready, and returns True if it has moved.
 
         A broker that has a full disk or is catching up still answers readers and workers, but lacks messages.
@@ -119,10 +129,10 @@ class Brokers:
         """
         if not (others := self.others(index, unfit)):
             return False
-        await self.find_ready(scope, [own := self.probe(index, query)], PROBE_S)
+        await self.find_ready(scope, [own := self.probe(index, query)], timeout_s)
         if own.status != 503:
             return False
-        ready = await self.find_ready(scope, [self.probe(other, query) for other in others], PROBE_S)
+        ready = await self.find_ready(scope, [self.probe(other, query) for other in others], timeout_s)
         if ready is None:
             return False
         if self.index != ready:

@@ -19,10 +19,14 @@ class OnAsyncio:
         self._buffer = memoryview(bytearray(64 * 1024))  # asyncio would allocate 256 KiB for each read
 
     async def connect(self, host: str, port: int, timeout_s: float) -> "LoopLink":
+        # The option tries IPv4 and IPv6 side by side, but uvloop lacks it.
+        options: dict[str, Any] = (
+            {"happy_eyeballs_delay": 0.25} if isinstance(self._loop, asyncio.BaseEventLoop) else {}
+        )
         try:
             async with asyncio.timeout(timeout_s):
                 _, link = await self._loop.create_connection(
-                    lambda: LoopLink(self._loop, self._buffer), host, port, happy_eyeballs_delay=0.25
+                    lambda: LoopLink(self._loop, self._buffer), host, port, **options
                 )
         except OSError as error:
             raise connection_error(error) from error

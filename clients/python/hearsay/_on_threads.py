@@ -22,6 +22,13 @@ from ._errors import Interrupted, connection_error
 
 T = TypeVar("T")
 
+# Only the main thread runs handlers for signals, and a signal that the kernel gives to another thread does not wake it.
+MAIN_WAIT_S_MAX = 0.1
+
+
+def is_main_thread() -> bool:
+    return threading.get_ident() == threading.main_thread().ident
+
 
 class OnThreads:
     def __init__(self) -> None:
@@ -137,6 +144,15 @@ class ThreadTask:
             raise Interrupted("the time for stopping the worker is up")
 
 
+def acquire(lock: Any, timeout_s: float) -> None:
+    deadline, slice_s = monotonic() + timeout_s, MAIN_WAIT_S_MAX if is_main_thread() else math.inf
+    while timeout_s > 0:
+        wait_s = min(timeout_s, slice_s)
+        if lock.acquire(True, wait_s if wait_s < threading.TIMEOUT_MAX else -1):
+            return
+        timeout_s = deadline - monotonic()
+
+
 class ThreadSignal:
     __slots__ = ("_runtime", "_waiters")
 
@@ -149,7 +165,7 @@ class ThreadSignal:
         waiter.acquire()
         try:
             self._waiters[waiter] = None
-            self._runtime.block(waiter.acquire, True, max(timeout_s, 0) if timeout_s < threading.TIMEOUT_MAX else -1)
+            self._runtime.block(acquire, waiter, timeout_s)
         finally:
             self._waiters.pop(waiter, None)
 
@@ -186,12 +202,12 @@ class SocketLink:
         return self._runtime.block(self._transfer, timeout_s)
 
     def _transfer(self, timeout_s: float) -> bytes | None:
-        deadline = monotonic() + timeout_s
+        deadline, wait_s = monotonic() + timeout_s, min(max(timeout_s, 0), MAIN_WAIT_S_MAX)
         while True:
             if self._unsent:
                 self._send()
             self._is_waiting = True
-            is_ready = self._wait(timeout_s if timeout_s > 0 else 0)
+            is_ready = self._wait(wait_s)
             self._is_waiting = False
             if is_ready:
                 try:
@@ -200,8 +216,10 @@ class SocketLink:
                     pass
                 except OSError as error:
                     raise connection_error(error) from error
-            if (timeout_s := deadline - monotonic()) <= 0:
+            if (wait_s := deadline - monotonic()) <= 0:
                 return None
+            if is_main_thread():
+                wait_s = min(wait_s, MAIN_WAIT_S_MAX)
 
     def _send(self) -> None:
         try:

@@ -141,6 +141,7 @@ class Queue:
         self._refused: list[Publish] = []
         self._after: tuple[Entry, dict[object, str]] | None = None  # the line that carries cursors, and those
         self._is_causal = True
+        self._keeps_request = True  # behind a proxy, only a new request can reach a better broker
         self._line_count = 0
         self._upload_s = self._copies_s = 0.0
 
@@ -221,8 +222,7 @@ class Queue:
             return
         if exchange is self._open.exchange:
             self._open.has_receipts = True
-            # Behind a proxy, only a new request can reach a better broker.
-            self._end_round(keeps_request=self._is_causal and not self._trouble and not exchange.answer.is_done)
+            self._end_round(self._keeps_request and not self._trouble and not exchange.answer.is_done)
             return
         try:
             with suppress(HearsayError):
@@ -249,7 +249,9 @@ class Queue:
 
     def _collect_lines(self, cursors: dict[object, str]) -> bytes:
         lines: list[bytes] = []
-        size, self._copies_s, self._is_causal, self._after = 0, 0, True, None
+        size = self._copies_s = 0
+        self._is_causal = self._keeps_request = True
+        self._after = None
         for call in self.calls:
             if call.next or call.entries[0].receipt:
                 call.advance()  # Ctrl-C in the leader may have come between a receipt and this step
@@ -295,7 +297,8 @@ class Queue:
                     self._causality.forget(self._causality.collect(-1, None))
                 elif self._after and self._after[0] is entry:
                     self._causality.forget(self._after[1])
-                    self._is_causal = receipt.causal
+                    # All later receipts of this request would name the missing messages.
+                    self._is_causal = self._keeps_request = receipt.causal
                 call.is_failing = False
                 call.advance()
             unanswered.popleft()
@@ -322,7 +325,7 @@ class Queue:
             case {"status": 202, "copies": copies, "id": id}:
                 text = f"only {copies} of the brokers confirmed {id}: repeat it with its key, or lower acks"
                 error = HearsayError("too_few_copies", text, 202)
-                self._is_causal = False  # the next broker probably lacks this broker's messages, too
+                self._keeps_request = False
                 self._attempts.leave_broker()
             case _:
                 raise HearsayError("unavailable", "the answer is not a receipt")

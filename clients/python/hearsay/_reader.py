@@ -166,7 +166,7 @@ class Range:
             return None
         if not self._has_begun:
             self._has_begun = True
-            await brokers.leave_if_unready(brokers.scope, brokers.index)
+            await brokers.prefer_ready()
             if not self._is_bounded:  # without this end, a slow program would never catch up with a busy topic
                 for message in (await self._fetch(last=1))["messages"]:
                     self._newest = (brokers.index, message["id"])
@@ -212,7 +212,7 @@ def skip_gap(text: str, gap: Line) -> str:
 async def read_retained(brokers: Brokers, causality: Causality, topic: str) -> Message | None:
     if not isinstance(topic, str) or topic in ("", ".", "..") or {"+", "#"} & set(topic.split("/")):
         raise ValueError(f'cannot read {topic!r}: give one topic, such as "config/limit", or use watch() for a filter')
-    await brokers.leave_if_unready(brokers.scope, brokers.index)
+    await brokers.prefer_ready()
     page = await Attempts(brokers, brokers.timeout).call(Call("GET", f"/retained/{quote(topic, safe='')}"))
     for line in page["messages"]:
         causality.note_read(object(), page["cursor"])

@@ -14,6 +14,7 @@ cannot be interrupted at a time limit is *abandoned*: its job is settled, and a 
 
 import asyncio
 import math
+import operator
 from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -85,7 +86,7 @@ class Worker:
         stop_timeout: float | None,
         **settings: object,
     ) -> None:
-        if concurrency < 1:
+        if operator.index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but has to be at least 1")
         if job_timeout is not None:
             check_timeout(job_timeout, "job_timeout")
@@ -119,10 +120,10 @@ class Worker:
         """Returns when the worker has drained. Raises what a broker's refusal or the program's exit has caused."""
         needs_caller = self._concurrency == 1 and self._job_s == self._stop_s == math.inf
         callers_thread = self._runtime.lend_thread() if needs_caller else None
-        self._on_end = on_end
         self._runners.size = int(callers_thread is not None)
         try:
-            for task in self._supervise, self._take_jobs, self._keep_lease:
+            self._runtime.spawn(self._supervise(on_end))
+            for task in self._take_jobs, self._keep_lease:
                 self._runtime.spawn(self._guard(task))
             if callers_thread:
                 with callers_thread as runner:
@@ -204,7 +205,18 @@ class Worker:
         self.error = self.error or error
         self.stop()
 
-    async def _supervise(self) -> None:
+    async def _supervise(self, on_end: Callable[["Worker"], None]) -> None:
+        await self._guard(self._enforce_limits)
+        if self._filled_slots:
+            log.warning("the worker stops before a broker has confirmed %d results", self._filled_slots)
+        self._taker.scope.close()
+        self._scope.close()
+        on_end(self)
+        for signal in self._reporters.signal, self._runners.signal, self._slot_freed, self._job_taken, self._changed:
+            signal.notify()
+
+    async def _enforce_limits(self) -> None:
+        """Returns when the drain is over."""
         while True:
             now = monotonic()
             for lease in [lease for lease in self._leases.values() if lease.ends_at <= now]:
@@ -214,15 +226,8 @@ class Worker:
             if self.is_stopping and not self._leases:
                 wake_at = self._active_at + STOP_S
                 if now >= wake_at or not (self._filled_slots or self._taker.is_taking):
-                    break
+                    return
             await self._changed.wait(wake_at - now)
-        if self._filled_slots:
-            log.warning("the worker stops before a broker has confirmed %d results", self._filled_slots)
-        self._taker.scope.close()
-        self._scope.close()
-        self._on_end(self)
-        for signal in self._reporters.signal, self._runners.signal, self._slot_freed, self._job_taken, self._changed:
-            signal.notify()
 
     def _interrupt(self, lease: Lease) -> None:
         job = lease.job
@@ -243,13 +248,16 @@ class Worker:
     # ---- the way of a job ----
 
     async def _take_jobs(self) -> None:
-        taker = self._taker
+        taker, idle_at = self._taker, -math.inf  # when a take last came back empty
         if not self._is_declared:
             await taker.declare()
             self._is_declared = True
         while not self.is_stopping:
             if self._filled_slots >= self._concurrency:
                 await self._slot_freed.wait()
+                continue
+            if taker.check_due_at <= idle_at:
+                await taker.leave_unfit_broker()
                 continue
             try:
                 lines = await taker.take(self._concurrency - self._filled_slots, lambda: self.is_stopping)
@@ -268,8 +276,8 @@ class Worker:
             if lines:
                 self._runners.wake()
                 self._job_taken.notify()
-            if taker.check_due_at <= (-math.inf if lines else now):
-                await taker.leave_unfit_broker()
+            else:
+                idle_at = now
 
     async def _run_jobs(self, callers_thread: Task | None = None) -> None:
         runner, waiting = callers_thread or self._runtime.current_task(), self._waiting
@@ -316,7 +324,8 @@ class Worker:
     async def _judge(self, lease: Lease, error: BaseException, is_callers_thread: bool) -> Result:
         job = lease.job
         if isinstance(error, asyncio.CancelledError):
-            await self._runtime.pause()  # if all tasks were cancelled, run() learns of that now
+            with suppress(asyncio.CancelledError):  # if all tasks were cancelled, run() now cancels this one again
+                await self._runtime.pause()
         if lease.is_interrupted or lease.name not in self._leases:
             job.lease_lost = True  # the handler may have left a thread behind
             return lease.verdict or GIVE_BACK
