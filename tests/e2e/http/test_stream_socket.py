@@ -51,6 +51,7 @@ def test_a_watch_sends_values_and_closes_at_its_end(broker):
         assert client.rest().endswith(b"\x88\x02\x03\xe8")
 
 
+@pytest.mark.skipif(bool(JETSTREAM), reason="NATS takes no message above 1 MiB")
 @pytest.mark.parametrize("target", ["/topics/t?cursor=earliest", "/retained/t?watch=1"])
 def test_a_large_message_is_one_message_in_many_frames(broker, target):
     # Broken if a browser got a part of a line, or a pong tore a frame apart.
