@@ -34,7 +34,9 @@ async function perform({client: id, verb, args, options, emit}) {
   const signal = cancelAfter ? AbortSignal.timeout(cancelAfter * 1000) : stop.signal;
   const result = client[camelCase(verb)](...args, {...rest, signal});
   if (result instanceof Promise) return result;
-  for await (const item of result) await emit(item);
+  const items = [];
+  for await (const item of result) await (verb === "read" ? items.push(item) : emit(item));
+  if (verb === "read") return items;
 }
 
 for (;;) {

@@ -12,8 +12,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hearsay
 
-ITERATORS = "follow", "watch", "read"
-
 form, server = sys.argv[1:]
 clients, tasks = {}, collections.defaultdict(list)
 
@@ -44,8 +42,8 @@ def post(path, *args):
 
 def perform_blocking(client, verb, args, options, emit):
     result = getattr(clients[client], verb)(*args, **options)
-    if verb not in ITERATORS:
-        return result
+    if verb not in ("follow", "watch"):
+        return list(result) if verb == "read" else result
     for item in result:
         emit(item)
 
@@ -59,7 +57,9 @@ async def perform_async(client, verb, args, options, emit):
     args = [functools.partial(asyncio.to_thread, arg) if callable(arg) else arg for arg in args]
     limit_s = options.pop("cancel_after", None)
     result = getattr(clients[client], verb)(*args, **options)
-    if verb not in ITERATORS:
+    if verb == "read":
+        return [message async for message in result]
+    if verb not in ("follow", "watch"):
         async with asyncio.timeout(limit_s):
             return await result
     async for item in result:

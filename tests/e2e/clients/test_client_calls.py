@@ -15,9 +15,7 @@ def broker(request, cluster, connect):
 
 
 def read_bodies(client, *arguments, **options):
-    call = client.read(*arguments, **options)
-    call.value()
-    return [message["body"] for message in call.items]
+    return [message["body"] for message in client.read(*arguments, **options).value()]
 
 
 @pytest.mark.long
@@ -73,15 +71,15 @@ def test_a_finite_range(broker, connect):
         assert_refused([c.read("a/#/b")], "bad_filter")
 
 
-@pytest.mark.long
+@pytest.mark.ci
 def test_a_range_of_several_pages(cluster, connect):
     # Broken if a read ends after its first page, or repeats a message between two pages.
     [broker] = cluster.make(1)
-    bodies = [(b"%d" % number).ljust(900_000) for number in range(4)]
-    for body in bodies:
-        broker.publish("t", body)
+    bodies = [b"%d" % number for number in range(1100)]
+    broker.http("POST", "/topics/t", b"\n".join(bodies), {"Content-Type": "application/x-ndjson"})
     for c in connect(broker):
         assert read_bodies(c, "t") == bodies
+        assert read_bodies(c, "t", last=1050) == bodies[50:]
 
 
 @pytest.mark.long
