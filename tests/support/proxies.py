@@ -51,10 +51,20 @@ def program(name):
     return path or pytest.skip(f"{name} is not installed")
 
 
+def copy_from_manual(pattern, *brokers):
+    """Returns a block of the manual, with the addresses of these brokers."""
+    block = re.search(pattern, MANUAL, re.M | re.S).group()
+    for number, broker in enumerate(brokers, 1):
+        block = block.replace(f"broker{number}.example.org:3000", f"127.0.0.1:{broker.port}")
+    return block
+
+
 def start_nginx(folder, broker, location=PLAIN, backup=None):
     """PLAIN: as its manual shows it, with HTTP/1.0 to the broker and the name of the upstream as Host."""
     port, tcp = free_ports(2)
-    second = f"server 127.0.0.1:{backup.port} backup;" if backup else ""
+    upstream = f"upstream hearsay_brokers {{ server 127.0.0.1:{broker.port}; }}"
+    if backup:
+        upstream = copy_from_manual(r"^upstream .*?^}", broker, backup)
     nginx = program("nginx")
     stream = os.path.join(os.path.dirname(nginx), "../lib/nginx/modules/ngx_stream_module.so")
     with open(f"{folder}/nginx.conf", "w") as f:
@@ -68,7 +78,7 @@ def start_nginx(folder, broker, location=PLAIN, backup=None):
                 access_log off;
                 client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
                 uwsgi_temp_path uwsgi; scgi_temp_path scgi;
-                upstream hearsay_brokers {{ server 127.0.0.1:{broker.port}; {second} }}
+                {upstream}
                 server {{ listen 127.0.0.1:{port}; {location} }}
             }}"""
         )
@@ -82,9 +92,7 @@ def start_nginx(folder, broker, location=PLAIN, backup=None):
 def start_our_haproxy(folder, first, second):
     """Uses the manual's configuration, which has round robin."""
     [port] = free_ports(1)
-    config = re.search(r"^listen hearsay\n.*?(?=^```)", MANUAL, re.M | re.S).group().replace(":8000", f":{port}")
-    for number, broker in enumerate([first, second], 1):
-        config = config.replace(f"broker{number}.example.org:3000", f"127.0.0.1:{broker.port}")
+    config = copy_from_manual(r"^listen hearsay\n.*?(?=^```)", first, second).replace(":8000", f":{port}")
     with open(f"{folder}/haproxy.cfg", "w") as f:
         f.write(config)
     return Proxy([program("haproxy"), "-n", "400", "-db", "-f", "haproxy.cfg"], folder, port, None)
