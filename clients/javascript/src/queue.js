@@ -10,7 +10,7 @@
 
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
-/** @import {Causes} from "./causes.js" */
+/** @import {After, Causes} from "./causes.js" */
 /** @import {Exchange, Listener} from "./exchange.js" */
 /** @import {Signal} from "./scope.js" */
 import {Attempts} from "./attempts.js";
@@ -24,7 +24,6 @@ import {encodeDuration} from "./wire.js";
 const SENT_LINES_MAX = 1000;
 const SENT_CHARACTERS = 256 * 1024;
 const COPIES_WAIT_MS_MAX = 5000;
-const HEADER_CURSOR = /^[\w-]{1,1500}$/;
 const NDJSON = {Accept: "application/x-ndjson", "Content-Type": "application/x-ndjson"};
 
 /**
@@ -33,7 +32,8 @@ const NDJSON = {Accept: "application/x-ndjson", "Content-Type": "application/x-n
  * @property {api.Draft} draft
  * @property {string} line from encodeDraft()
  * @property {string | undefined} key
- * @property {string | undefined} after the cursor with which the line was sent
+ * @property {After | undefined} after what the line was sent with
+ * @property {boolean} [isRetried] the line was refused with a cursor
  * @property {api.Receipt | undefined} receipt
  *
  * @typedef {object} Publication
@@ -123,23 +123,20 @@ export class Queue {
     const first = this.#peek();
     if (!first || this.#state !== "sending") return;
     const open = this.#openRequest.usable;
-    const cursors = this.#causes.list(open, this.#brokers.index, first.key !== undefined);
-    // A line has room for one cursor. A second one needs the head of a new request.
-    const hasHeader = cursors.length === 2 && HEADER_CURSOR.test(cursors[0]);
-    const isJoining = open !== undefined && !hasHeader;
-    if (this.#sent.length > 0 && !(isJoining && open === this.#carrier)) return;
-    const body = this.#takeLines(cursors[hasHeader ? 1 : 0]);
+    const isContinuing = open !== undefined && open === this.#carrier;
+    if (this.#sent.length > 0 && !isContinuing) return;
+    const after = this.#causes.collect(this.#brokers.index, first.key !== undefined, isContinuing ? this : undefined);
+    const body = this.#takeLines(after);
     if (!body) return;
 
     this.#openRequest.prepare(this.#call, exchange => this.#listen(exchange));
-    if (isJoining) {
+    if (open) {
       this.#carrier = open;
       open.write(body);
     } else {
-      const headers = hasHeader ? {...NDJSON, "Hearsay-After": cursors[0]} : NDJSON;
       const listener = this.#listen(() => exchange);
       /** @type {Exchange} */
-      const exchange = this.#attempts.open({...this.#call, headers, body}, listener, this.#brokers.timeout);
+      const exchange = this.#attempts.open({...this.#call, body}, listener, this.#brokers.timeout);
       this.#carrier = exchange;
     }
   }
@@ -158,7 +155,7 @@ export class Queue {
     return !publication.error && this.#publications.has(publication);
   }
 
-  /** Moves as many entries as fit to #sent, and returns their lines. @param {string} [after] */
+  /** Moves as many entries as fit to #sent, and returns their lines. @param {After} [after] */
   #takeLines(after) {
     let body = "";
     for (let entry; (entry = this.#peek()) && this.#sent.length < SENT_LINES_MAX; after = undefined) {
@@ -166,7 +163,7 @@ export class Queue {
       if (this.#sent.length > 0 && this.#sentCharacters + entry.line.length > SENT_CHARACTERS) break;
       body += entry.line;
       if (entry.key !== undefined) body += `,"key":${JSON.stringify(entry.key)}`;
-      if (after) body += `,"after":${JSON.stringify(after)}`;
+      if (after) body += `,"after":${JSON.stringify(after.cursor)}`;
       const waitMs = waitsForCopies(entry.draft) ? (this.#deadlineOf(entry.publication) - now()) / 2 : Infinity;
       if (waitMs < 0.9 * this.#copiesWaitMs) body += `,"timeout":"${encodeDuration(Math.max(1, waitMs))}"`;
       body += "}\n";
@@ -213,9 +210,9 @@ export class Queue {
         entry.receipt = answer;
         publication.missing--;
         publication.since = this.#receiptAt = time;
-        if (entry.after) this.#causes.notePassed(entry.after, carrier.index, answer.causal);
-        if (answer.causal === false) [this.#lacksCauses, this.#state] = [true, "closing"];
-        this.#causes.noteReceipt(carrier, this.#lacksCauses ? undefined : answer.cursor);
+        if (entry.after) this.#causes.forget(entry.after);
+        if (answer.causal === false) this.#onLackingCauses(carrier);
+        if (!this.#lacksCauses) this.#causes.written.set(this, answer.cursor);
       }
       if (publication.missing === 0) this.#end(publication);
       else if (publication.error && publication.sent === 0) this.#end(publication, publication.error);
@@ -229,6 +226,14 @@ export class Queue {
     this.#failure = undefined;
   }
 
+  /** Later publishes should not wait again for the messages that the broker lacks. @param {Exchange} carrier */
+  #onLackingCauses(carrier) {
+    this.#causes.muteReaders(carrier.index);
+    this.#causes.written.delete(this);
+    this.#lacksCauses = true;
+    this.#state = "closing";
+  }
+
   /** @param {Exchange} carrier @param {Entry} entry @param {any} answer */
   #onRefusal(carrier, entry, answer) {
     const {draft, publication} = entry;
@@ -236,8 +241,9 @@ export class Queue {
       entry.key = undefined; // the topic is live, so the message has to be sent without a key
       return void this.#waiting.push(entry);
     }
-    if (answer.code === "bad_line" && entry.after) {
-      this.#causes.clear(); // the broker may have refused the cursor instead of the message
+    if (answer.code === "bad_line" && entry.after && !entry.isRetried) {
+      entry.isRetried = true;
+      this.#causes.forget(entry.after); // the broker may have refused the cursor instead of the message
       return void this.#waiting.push(entry);
     }
     if (!answer.code && answer.status === 202) {
@@ -280,8 +286,7 @@ export class Queue {
     this.#failure = error;
     this.#state = "recovering";
     try {
-      if (error?.code === "bad_cursor") this.#causes.clear();
-      else await this.#attempts.recover(error, carrier);
+      await this.#attempts.recover(error, carrier);
     } catch (/** @type {any} */ fatal) {
       // Each caller gets an error of its own, which lists its own messages.
       for (const {publication} of entries)

@@ -51,7 +51,7 @@ export async function* follow(brokers, causes, filter, {onGap = refuseGap, onPro
     for (const line of lines) {
       if (options.signal?.aborted) return;
       if (line.topic) {
-        causes.noteRead(options, line.cursor, line.lamport);
+        causes.noteRead(options, line.cursor);
         yield new Message(line, line.cursor);
       } else {
         if (line.gap) await onGap({...line.gap, cursor: line.cursor});
@@ -88,7 +88,7 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
           if (gap.at === at) await onGap({...gap, cursor: at < messages.length ? cursor : page.cursor});
         if (signal?.aborted) return;
         if (at === messages.length) break;
-        causes.noteRead(range, page.cursor, messages[at].lamport);
+        causes.noteRead(range, page.cursor);
         yield new Message(messages[at], at === messages.length - 1 ? page.cursor : undefined);
       }
       cursor = page.cursor;
@@ -110,7 +110,7 @@ export async function readRetained(brokers, causes, topic, signal) {
   });
   const line = page?.messages?.[0];
   if (!line) return undefined;
-  causes.noteRead(page, page.cursor, line.lamport);
+  causes.noteRead(page, page.cursor);
   return new Message(line, page.cursor);
 }
 

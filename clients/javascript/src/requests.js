@@ -34,7 +34,7 @@ class Inbox {
         onOpen();
         for (const line of lines) {
           const request = this.waiting.get(line.meta?.["correlation-data"]);
-          if (request) causes.noteRead(this, line.cursor, line.lamport);
+          if (request) causes.noteRead(this, line.cursor);
           request?.resolve(new Message(line));
         }
       }

@@ -8,7 +8,8 @@ import {openFetch} from "./fetch.js";
 import {loadSockets, Pool} from "./socket.js";
 import {openWebSocket} from "./websocket.js";
 
-const DISPATCHERS = [Symbol.for("undici.globalDispatcher.2"), Symbol.for("undici.globalDispatcher.1")];
+const OLD_DISPATCHER = Symbol.for("undici.globalDispatcher.1");
+const NEW_DISPATCHER = Symbol.for("undici.globalDispatcher.2");
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
 /** @type {any} */
 const globals = globalThis;
@@ -42,7 +43,9 @@ export class Transport {
   /** A program may set the dispatcher of fetch() at any time. @param {number} index */
   usesSockets(index) {
     if (!this.#pools) return false;
-    const dispatcher = globals[DISPATCHERS[0]] ?? globals[DISPATCHERS[1]];
+    // Newer versions of undici keep a wrapper of their dispatcher in the old place, until an older version replaces it.
+    const old = globals[OLD_DISPATCHER];
+    const dispatcher = !old || old.constructor?.name === "Dispatcher1Wrapper" ? globals[NEW_DISPATCHER] : old;
     if (dispatcher !== this.#dispatcher) this.#isDispatcherPlain = !dispatcher || isPlainAgent(dispatcher);
     this.#dispatcher = dispatcher;
     if (this.#isDispatcherPlain) return true;

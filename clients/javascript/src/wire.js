@@ -29,14 +29,18 @@ export class Message {
   }
 
   get bytes() {
-    if (this.#base64 === undefined) return new TextEncoder().encode(this.text);
-    const binary = atob(this.#base64);
-    return new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
+    return this.#base64 === undefined ? new TextEncoder().encode(this.text) : fromBase64(this.#base64);
   }
 
   json() {
     return JSON.parse(this.text);
   }
+}
+
+/** @param {string} text */
+export function fromBase64(text) {
+  const binary = atob(text);
+  return new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
 }
 
 /** @param {Uint8Array} bytes */

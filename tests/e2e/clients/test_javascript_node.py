@@ -7,6 +7,7 @@ import pytest
 from support import groups
 from support.client_packages import environment
 from support.cluster import BIN, wait_for
+from support.cursors import Cursor, strange
 from support.mixed_cluster import RELEASE_0_5
 from support.releases import build
 
@@ -91,22 +92,30 @@ def test_the_queue_keeps_its_order_while_connections_break(broker, node):
 
 
 @pytest.mark.ci
-def test_a_new_request_follows_what_was_published_and_read(broker, node):
-    # Broken if one of the two cursors displaces the other, or a cursor makes the broker refuse a message without a key.
+def test_a_publish_follows_all_that_was_published_and_read(cluster, node):
+    # Broken if one cursor displaces another, or the broker cannot read their merger, which the client would then drop.
     program = """
-        const relay = await startRelay(), reader = relay.client.follow("question", {cursor: "earliest"});
-        const ask = async () => (await client.publish("question", ""), (await reader.next()).value.cursor);
-        const own = (await relay.client.publish("t", "first")).cursor, read = await ask();
-        ok((await relay.client.publish("t", "answer")).causal);
-        ok(relay.sent.includes(`Hearsay-After: ${own}`) && relay.sent.includes(`"after":"${read}"`));
-        for (const keyless of [{acks: 0}, {delay: "1h"}]) {
-          const cursor = await ask();
-          ok((await relay.client.publish("t", "answer", keyless)).causal);
-          equal(relay.sent.split('"body"').at(-1).match(/"after":"(.*?)"/)[1], cursor);
+        const relay = await startRelay(), lastAfter = () => relay.sent.split('"body"').at(-1).match(/"after":"(.*?)"/)[1];
+        const own = (await relay.client.publish("t", "first")).cursor;
+        for (const cursor of CURSORS) {
+          for await (const message of relay.client.follow("t", {cursor})) if (message.text === "first") break;
         }
-        await reader.return();
+        equal((await relay.client.publish("t", "answer")).causal, false);
+        console.log(own, lastAfter());
+        for (const keyless of [{acks: 0}, {delay: "1h"}]) {
+          const other = await startRelay();
+          await other.client.read("t").next();
+          ok((await other.client.publish("t", "answer", keyless)).causal && other.sent.includes('"after"'));
+        }
     """
-    node(program, broker)
+    [broker] = cluster.make(1)
+    start, marks = broker.publish("t", "start")["cursor"], list(strange(20).items())
+    cursors = [Cursor(start) for _ in marks]
+    for cursor, mark in zip(cursors, marks):
+        cursor.marks.update([mark])
+    output = node(program.replace("CURSORS", str([cursor.text() for cursor in cursors])), broker).stdout
+    own, after = map(Cursor, output.split())
+    assert after.marks == own.marks | dict(marks)
 
 
 @pytest.mark.ci
