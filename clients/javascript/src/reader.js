@@ -79,9 +79,14 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
     /** @type {object | undefined} */
     let next = isRange ? range : {...start, wait: 0};
     while (next) {
-      /** @type {{messages?: any[], gaps?: any[], cursor?: string, next?: string}} */
+      /** @type {{messages?: any[], gaps?: any[], cursor?: string, next?: string, unreadable?: number}} */
       const page = (await ask(next)) ?? {};
-      const {messages = [], gaps = []} = page;
+      const {messages = [], gaps = [], unreadable} = page;
+      if (unreadable)
+        throw new HearsayError(
+          "unreadable",
+          `${unreadable} of the messages are damaged or incomplete at this broker: read the range at another one`,
+        );
       for (let at = 0; at <= messages.length; at++) {
         // The page's cursor would skip the messages that follow a gap.
         for (const gap of gaps)

@@ -152,6 +152,22 @@ def test_a_program_that_arranges_fetch_gets_fetch(broker, node):
 
 
 @pytest.mark.ci
+def test_answers_that_are_not_what_was_asked_for(broker, node):
+    # Broken if a proxy's 404 ends a client that has reached a broker before, or damaged messages are left out in silence.
+    program = """
+        const answers = [];
+        const client = new Client(url, {...options, fetch: (...args) => answers.shift() ?? fetch(...args)});
+        await client.publish("t", "first");
+        answers.push(...[404, 404, 302].map(status => new Response("no route", {status})), new Response("<html>"));
+        await client.publish("t", "second");
+        deepEqual([answers, errors.map(error => error.code)], [[], ["http_error"]]);
+        answers.push(new Response(JSON.stringify({messages: [], gaps: [], unreadable: 1, cursor: "x"})));
+        await rejects(client.read("t", {last: 2}).next(), {code: "unreadable"});
+    """
+    node(program, broker)
+
+
+@pytest.mark.ci
 def test_the_parser_of_responses(node):
     # Broken if a cut in the input changes a response, or the parser accepts one whose end is unclear.
     program = r"""
