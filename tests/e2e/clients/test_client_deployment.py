@@ -93,6 +93,22 @@ def test_a_stop_lets_the_running_job_finish(concurrency, broker, deploy, speed_g
 
 
 @pytest.mark.long
+def test_a_worker_ends_although_its_broker_hangs(broker, deploy, speed_goal):
+    # Broken if a stopped worker keeps waiting for the answer to its last take or result.
+    workers = deploy(["outlasts the stop"], concurrency=2)
+    for worker in workers:
+        worker.wait_line("outlasts the stop")
+    broker.pause()
+    terminate(workers)
+    for worker in workers:
+        worker.wait_line("finished")
+    finished = time.monotonic()
+    for worker in workers:
+        worker.wait_ended()
+    speed_goal("a worker ends after its last handler, while its broker hangs", time.monotonic() - finished, 3)
+
+
+@pytest.mark.long
 def test_a_stop_ends_at_its_limit(broker, deploy):
     # Broken if a handler that hangs keeps the process alive, or its job stays leased or loses its only attempt.
     workers = deploy(["hangs", "has not begun"], stop_timeout=0.3)

@@ -121,7 +121,7 @@ def test_a_broker_that_lacks_the_group(cluster, connect):
     wait_worked(worked, b"left")
 
 
-@pytest.mark.ci
+@pytest.mark.long
 def test_removing_a_group_ends_its_workers(cluster, connect):
     # Broken if a worker with several brokers creates its group again, or searches for it for ever.
     brokers = cluster.make(2)

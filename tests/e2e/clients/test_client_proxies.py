@@ -6,7 +6,7 @@ from support import groups, proxies
 from support.cluster import BIN, wait_for
 from support.mixed_cluster import RELEASE_0_5
 from support.releases import build
-from support.remote_clients import finish
+from support.remote_clients import FORMS, assert_refused, finish, stored
 
 
 class Program:
@@ -82,3 +82,22 @@ def test_a_rolling_upgrade_from_0_5(cluster, connect):
     programs = [Program(c, f"direct-{c}") for c in connect(*brokers)]
     programs += start_programs(cluster, connect, "haproxy", proxies.start_our_haproxy(cluster.folder, *brokers))
     restart_in_turn(cluster, programs)
+
+
+@pytest.mark.ci
+def test_publishes_that_together_exceed_the_limit_of_nginx(cluster, connect):
+    # Broken if callers that share a request are refused for its size, or with one message that is too large by itself.
+    [broker] = cluster.make(1)
+    proxy = proxies.start_nginx(cluster.folder, broker, f"client_max_body_size 20k; {proxies.PLAIN}")
+    cluster.closers.append(proxy.stop)
+    wait_for(lambda: proxy.says("/readyz") == 200, 30, "nginx")
+    clients = connect(proxy, forms=FORMS[:3])  # a page may not read nginx's own refusal
+    broker.pause()
+    before = [c.publish(c.form, "x" * 8000) for c in clients for _ in range(4)]
+    too_large = [c.publish(c.form, "x" * 30_000) for c in clients]
+    after = [c.publish(c.form, "x" * 8000) for c in clients for _ in range(4)]
+    connect(broker)  # a driver begins its commands in order, so all publishes have begun by now
+    broker.resume()
+    finish(before + after)
+    assert_refused(too_large, "http_error", "413")
+    assert all(stored(broker, c.form) == ["x" * 8000] * 8 for c in clients)
