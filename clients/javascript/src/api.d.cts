@@ -223,7 +223,7 @@ export class Client {
   cancelDelayed(id: string, options?: Abortable): Promise<void>;
   /** Yields each message once, whichever brokers fail. By default, it begins when the iteration reaches a broker. */
   follow(filter: string | string[], options?: FollowOptions): AsyncGenerator<Message, void>;
-  /** Yields stored messages, by default all of them, and then ends. With `until` or `last`, it reports no gaps. */
+  /** Yields stored messages, by default all of them, and then ends. With `last`, it reports no gaps. */
   read(filter: string | string[], options?: ReadOptions): AsyncGenerator<Message, void>;
   /** Resolves with the topic's retained message, if it has one. */
   retained(topic: string, options?: Abortable): Promise<Message | undefined>;

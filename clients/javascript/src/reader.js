@@ -76,6 +76,10 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
   try {
     // Publishers may be faster than the consumer, so the read ends with the page that has the newest message of now.
     const newestId = isRange ? undefined : (await ask({...start, last: 1}))?.messages?.[0]?.id;
+    if (cursor && until !== undefined && last === undefined) {
+      const first = await ask({cursor, wait: 0, limit: 1});
+      for (const gap of first?.gaps ?? []) if (gap.at === 0) await onGap({...gap, cursor});
+    }
     /** @type {object | undefined} */
     let next = isRange ? range : {...start, wait: 0};
     while (next) {

@@ -156,13 +156,15 @@ def test_answers_that_are_not_what_was_asked_for(broker, node):
     # Broken if a proxy's 404 ends a client that has reached a broker before, or damaged messages are left out in silence.
     program = """
         const answers = [];
-        const client = new Client(url, {...options, fetch: (...args) => answers.shift() ?? fetch(...args)});
-        await client.publish("t", "first");
+        const proxied = new Client(url, {...options, fetch: (...args) => answers.shift() ?? fetch(...args)});
+        await proxied.publish("t", "first");
         answers.push(...[404, 404, 302].map(status => new Response("no route", {status})), new Response("<html>"));
-        await client.publish("t", "second");
+        await proxied.publish("t", "second");
         deepEqual([answers, errors.map(error => error.code)], [[], ["http_error"]]);
         answers.push(new Response(JSON.stringify({messages: [], gaps: [], unreadable: 1, cursor: "x"})));
-        await rejects(client.read("t", {last: 2}).next(), {code: "unreadable"});
+        await rejects(proxied.read("t", {last: 2}).next(), {code: "unreadable"});
+        answers.push(new Response(JSON.stringify({messages: [], gaps: [{stream: "s", from: 1, to: 2, at: 0}]})));
+        await rejects(proxied.read("t", {cursor: "x", until: new Date()}).next(), {code: "gap"});
     """
     node(program, broker)
 
