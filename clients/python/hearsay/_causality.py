@@ -79,6 +79,10 @@ class Causality:
         if len(self._read) > SOURCES_MAX:
             self._read = {object(): merge_cursors(self._read.values())}
 
+    def has_only(self, queue: object) -> bool:
+        """Returns True if the last receipt of this queue covers everything."""
+        return not self._read and len(self.written) == 1 and queue in self.written
+
     def collect(self, index: int, covered_queue: object) -> dict[object, str]:
         """Returns the cursors for the next publish at this broker."""
         cursors = self.written.copy()

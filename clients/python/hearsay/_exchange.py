@@ -3,7 +3,7 @@
 from time import monotonic
 from typing import NamedTuple
 
-from ._errors import HearsayError
+from ._errors import HearsayError, closed_error
 from ._http import Answer
 from ._routes import Route
 from ._runtime import Link, Scope
@@ -88,7 +88,8 @@ class Exchange:
                 self._pool.clear()
                 raise Stale(error.code, error.message) from error
             raise
-        self._scope.check()
+        if self._scope.is_closed:
+            raise closed_error()
         if answer.status >= 300:
             raise decode_refusal(lines[0] if lines else {}, answer.status)
         return lines

@@ -13,6 +13,7 @@ HEAD_BYTES_MAX = 64 * 1024
 LINE_BYTES_MAX = 256 * 1024 * 1024  # holds the largest message, even if each of its bytes is escaped
 STATUS = re.compile(rb"http/1\.([01]) ([1-9]\d\d)\b")
 FIELDS = re.compile(rb"\n(content-length|content-type|transfer-encoding|connection):[ \t]*([^\r]*)")
+ONE_LINE = re.compile(rb"([0-9a-f]{1,4})\r\n(\{.*\n)\r\n")  # a whole chunk
 decode_json = json.JSONDecoder().raw_decode
 
 
@@ -27,7 +28,7 @@ class Answer:
         self.is_done = False
         self.keeps_connection = False
         self._has_body = has_body
-        self._is_chunked = self._is_last_chunk = False
+        self._is_chunked = self._is_last_chunk = self._is_between_lines = False
         self._left: int | None = (
             None  # bytes of the body, or of a chunk with its CRLF; None: up to the connection's end
         )
@@ -36,6 +37,11 @@ class Answer:
 
     def feed(self, data: bytes) -> list[Line]:
         """Returns the JSON objects that these bytes complete. b"" is the end of the connection."""
+        if self._is_between_lines and (match := ONE_LINE.fullmatch(data)) and int(match[1], 16) == len(match[2]):
+            try:  # a receipt usually arrives like this
+                return [decode_json(match[2].decode())[0]]
+            except (ValueError, RecursionError):
+                raise malformed("the JSON of the answer") from None
         if not data:
             if not self.status or self._left is not None:
                 raise HearsayError("unavailable", "the connection was closed before the answer was complete")
@@ -59,7 +65,9 @@ class Answer:
             data = data[: self._left]
             self._left -= len(data)
             self.is_done = not self._left
-        return self._decode_lines(data)
+        lines = self._decode_lines(data)
+        self._is_between_lines = self._is_chunked and not (self._left or self._undecoded or self._unfinished)
+        return lines
 
     def _keep_undecoded(self, data: bytes) -> None:
         if len(data) > HEAD_BYTES_MAX:

@@ -176,8 +176,12 @@ class ThreadSignal:
         return True
 
     def notify(self) -> None:
-        while self._waiters:
-            self._waiters.popitem()[0].release()
+        # If Ctrl-C ends this loop, a repetition still finds the waiters that are left.
+        if self._waiters:
+            for waiter in list(self._waiters):
+                if waiter.locked():
+                    waiter.release()
+            self._waiters.clear()
 
 
 class SocketLink:
@@ -202,7 +206,9 @@ class SocketLink:
         return self._runtime.block(self._transfer, timeout_s)
 
     def _transfer(self, timeout_s: float) -> bytes | None:
-        deadline, wait_s = monotonic() + timeout_s, min(max(timeout_s, 0), MAIN_WAIT_S_MAX)
+        deadline, wait_s = monotonic() + timeout_s, MAIN_WAIT_S_MAX
+        if timeout_s < wait_s:
+            wait_s = timeout_s if timeout_s > 0 else 0
         while True:
             if self._unsent:
                 self._send()

@@ -20,7 +20,7 @@ from ._causality import Causality, merge_cursors
 from ._errors import HearsayError
 from ._exchange import NDJSON, Call, Exchange, Stale
 from ._runtime import Signal
-from ._wire import Draft, Line, Receipt, encode_draft, encode_text, make_json_encoder
+from ._wire import Draft, Line, Receipt, decode_time, encode_draft, encode_text, make_json_encoder
 
 ROUND_LINES_MAX = 1000
 ROUND_BYTES_MAX = 256 * 1024  # a larger message travels alone, so that a proxy's limit refuses only that one
@@ -28,7 +28,18 @@ COPIES_WAIT_S_MAX = 5
 UPLOAD_BYTES_PER_S = 20_000  # the slowest link for which a large round gets enough time
 OPEN_IDLE_S_MAX = 30  # proxies end a silent request after a minute, and firewalls may do so without a word
 OPEN_RETRY_S = 60  # the time between probes of a path that does not stream
+PROMPT_S = 0.05  # a lone publish that takes longer gets the general treatment, with its deadlines and probes
 ACKS = (0, *range(2, 17), "majority", "all")
+
+
+def decode_receipt(line: Line) -> Receipt:
+    try:
+        due = decode_time(line["due"]) if "due" in line else None
+        return Receipt(
+            line.get("id"), line["copies"], line["cursor"], line["causal"], line.get("duplicate", False), due
+        )
+    except (KeyError, TypeError, ValueError):
+        raise HearsayError("unavailable", "the answer is not a receipt") from None
 
 
 class Entry:
@@ -109,6 +120,13 @@ class OpenRequest:
                 self.close()
         return None
 
+    def take_proven(self, index: int, now: float) -> Exchange | None:
+        """Is like take(), but only for a request that has carried messages."""
+        if self.has_receipts and index == self._index and now - self._used_at <= OPEN_IDLE_S_MAX:
+            self._used_at, self._attempts.index = now, index
+            return self.exchange
+        return None
+
     async def _check_probe(self, exchange: Exchange) -> bool:
         with suppress(HearsayError):
             if await exchange.read(0) is None:
@@ -130,8 +148,9 @@ class Queue:
         self._attempts = Attempts(brokers)
         self._open = OpenRequest(self._attempts)
         self.calls: deque[Publish] = deque()
-        self.emptied = brokers.runtime.signal()
+        self.emptied: Signal | None = None
         self._is_led = False
+        self._is_smooth = False  # the last round had one line, and went well on the open request
         self._progress_at = -math.inf
         self._trouble: HearsayError | None = None  # the leader has to move on before the next round
         self._last_trouble: HearsayError = Late()
@@ -157,17 +176,21 @@ class Queue:
                 else:
                     call.signal = call.signal or self._brokers.runtime.signal()
                     await call.signal.wait(call.deadline - monotonic())
+            self._hand_over()  # not in `finally`, where Ctrl-C could end it and leave the queue without a leader
         except BaseException:
             call.is_over = True
             if not self._is_led and self._unanswered and not self._has_other_callers(call):
                 self._abandon_round()
+            self._hand_over()
             raise
-        finally:
-            if not self._is_led:
-                while calls and calls[0].is_over:
-                    calls.popleft()
-                if signal := calls[0].signal if calls else self.emptied:
-                    signal.notify()
+
+    def _hand_over(self) -> None:
+        calls = self.calls
+        if not self._is_led:
+            while calls and calls[0].is_over:
+                calls.popleft()
+            if signal := calls[0].signal if calls else self.emptied:
+                signal.notify()
 
     def close(self) -> None:
         if not self._is_led:
@@ -177,6 +200,8 @@ class Queue:
         attempts, timeout = self._attempts, self._brokers.timeout
         try:
             self._is_led = True
+            if self._is_smooth and len(self.calls) == 1:
+                await self._publish_alone(call)
             while not call.is_over:
                 attempts.limit(min(timeout, call.deadline - call.began_at), self._deadline_of(call))
                 if trouble := self._trouble:
@@ -200,6 +225,34 @@ class Queue:
         finally:
             self._is_led = False
 
+    async def _publish_alone(self, call: Publish) -> None:
+        """Is the shortcut for a program that publishes one message at a time, and saves a third of its cost.
+
+        If anything but a prompt receipt happens, it leaves the round to _continue_round().
+        """
+        entry = call.entries[0]
+        if len(call.entries) > 1 or not entry.chosen_key or not self._causality.has_only(self):
+            return
+        if not (exchange := self._open.take_proven(self._brokers.index, call.began_at)):
+            return
+        self._is_smooth, self._exchange, self._after = False, exchange, None
+        self._unanswered.append((call, entry))
+        exchange.write(b'{%b,"key":"%b"}\n' % (entry.fields, entry.chosen_key))
+        try:
+            answers = await exchange.read(PROMPT_S)
+            if answers and len(answers) == 1 and "status" not in answers[0]:
+                entry.receipt = receipt = decode_receipt(answers[0])
+                self._causality.written[self] = receipt.cursor
+                self._exchange, self._progress_at = None, call.began_at
+                self._unanswered.clear()
+                call.is_over = self._is_smooth = True
+            elif answers:
+                self._record(answers)
+                self._end_round(keeps_request=not self._trouble)
+        except HearsayError as error:
+            self._break_round(error)
+        self._upload_s = len(entry.fields) / UPLOAD_BYTES_PER_S
+
     def _deadline_of(self, call: Publish) -> float:
         """While the broker stores messages, a long queue or a large batch is no reason to give up."""
         since = call.began_at if call.is_failing else max(call.began_at, self._progress_at)
@@ -222,7 +275,9 @@ class Queue:
             return
         if exchange is self._open.exchange:
             self._open.has_receipts = True
-            self._end_round(self._keeps_request and not self._trouble and not exchange.answer.is_done)
+            is_sound = self._keeps_request and not self._trouble and not exchange.answer.is_done
+            self._end_round(keeps_request=is_sound)
+            self._is_smooth = is_sound and self._line_count == 1 and not self._waits_for_copies
             return
         try:
             with suppress(HearsayError):
@@ -234,6 +289,7 @@ class Queue:
 
     async def _begin_round(self) -> bool:
         """Returns False if no line is left to send."""
+        self._is_smooth = False
         if self._line_count > 1:
             await self._brokers.runtime.pause()  # the callers of the last round may be about to publish again
         index = self._brokers.index
@@ -289,10 +345,7 @@ class Queue:
             if "status" in answer:
                 self._record_refusal(call, entry, answer)
             else:
-                try:
-                    entry.receipt = receipt = Receipt.decode(answer)
-                except (KeyError, TypeError, ValueError):
-                    raise HearsayError("unavailable", "the answer is not a receipt") from None
+                entry.receipt = receipt = decode_receipt(answer)
                 if entry.omits_after:  # so the broker had refused the cursors, which may be those of another cluster
                     self._causality.forget(self._causality.collect(-1, None))
                 elif self._after and self._after[0] is entry:
@@ -374,6 +427,7 @@ class Publisher:
         self._encode_json, self._has_hook = make_json_encoder(json_default), json_default is not None
         self._keys = map((secrets.token_urlsafe(16).encode() + b"%d").__mod__, itertools.count())
         self._queues: dict[object, Queue] = {}
+        self._usual_queue = self._choose_queue(None)
 
     def _make_entry(self, draft: Draft) -> Entry:
         # A delayed message cannot have a key, and with one, acks=0 would wait for the disk.
@@ -385,7 +439,7 @@ class Publisher:
         entry = await self._brokers.runtime.call(self._make_entry, draft) if self._has_hook else self._make_entry(draft)
         call = Publish([entry], deadline)
         try:
-            await self._choose_queue(draft.acks).publish(call)
+            await (self._usual_queue if draft.acks is None else self._choose_queue(draft.acks)).publish(call)
         except HearsayError as error:
             call.error = call.error or error
         if not entry.receipt:
@@ -418,6 +472,7 @@ class Publisher:
         deadline = monotonic() + timeout_s
         for queue in list(self._queues.values()):
             while queue.calls and monotonic() < deadline:
+                queue.emptied = queue.emptied or self._brokers.runtime.signal()
                 await queue.emptied.wait(deadline - monotonic())
 
     def close(self) -> None:

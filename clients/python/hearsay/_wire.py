@@ -40,11 +40,6 @@ class Receipt:
     duplicate: bool  # the broker knew the key, and has stored nothing new
     due: datetime | None = None  # when a delayed message will be published
 
-    @classmethod
-    def decode(cls, line: Line) -> Self:
-        due = decode_time(line["due"]) if "due" in line else None
-        return cls(line.get("id"), line["copies"], line["cursor"], line["causal"], line.get("duplicate", False), due)
-
 
 @dataclass
 class Message:
@@ -183,12 +178,13 @@ decode_time = datetime.fromisoformat
 def encode_draft(draft: Draft, encode_body: Callable[[object], str]) -> bytes:
     """Returns the inside of a line for POST /topics, without its braces."""
     body, type = draft.body, draft.type
+    topic = encode_text(draft.topic) if isinstance(draft.topic, str) else encode_json(draft.topic)
     if isinstance(body, str):
-        text = f'"topic":{encode_json(draft.topic)},"body":{encode_text(body)}'
+        text = f'"topic":{topic},"body":{encode_text(body)}'
     elif isinstance(body, (bytes, bytearray, memoryview)):
-        text = f'"topic":{encode_json(draft.topic)},"body_base64":"{base64.b64encode(body).decode()}"'
+        text = f'"topic":{topic},"body_base64":"{base64.b64encode(body).decode()}"'
     else:
-        text = f'"topic":{encode_json(draft.topic)},"body":{encode_text(encode_body(body))}'
+        text = f'"topic":{topic},"body":{encode_text(encode_body(body))}'
         type = type or "application/json"
     if draft.key is not None:
         text += f',"key":{encode_json(draft.key)}'
