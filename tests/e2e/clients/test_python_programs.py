@@ -1,0 +1,366 @@
+"""What only Python has: fork(), threads, signal handlers, BaseException, and the variables for proxies."""
+
+import contextlib
+import os
+import re
+import select
+import socket
+import socketserver
+import subprocess
+import sys
+import textwrap
+import threading
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from support import groups
+from support.certificates import openssl
+from support.cluster import BIN, ROOT, clean_env, free_ports, wait_for
+
+PRELUDE = "import asyncio, hearsay, os, signal, sys, threading, time\nURL = sys.argv[1]\n"
+ENV = {name: value for name, value in clean_env({}).items() if not re.search("(?i)_proxy$|^SSL_CERT", name)}
+ENV |= {"PYTHONPATH": f"{ROOT}/clients/python", "PYTHONUNBUFFERED": "1"}
+
+
+def run(url, program, *arguments, status=0, **variables):
+    """Returns the lines that the program prints."""
+    command = [sys.executable, "-c", PRELUDE + textwrap.dedent(program), url, *map(str, arguments)]
+    done = subprocess.run(command, env=ENV | variables, capture_output=True, text=True, timeout=60)
+    assert done.returncode == status, done.stdout + done.stderr
+    assert "never retrieved" not in done.stderr and "Exception ignored" not in done.stderr, done.stderr
+    return done.stdout.splitlines()
+
+
+def bodies(broker, topic):
+    return [message["body"] for message in broker.read_all(topic)]
+
+
+def add_jobs(broker, *jobs):
+    groups.make(broker, attempts=1, lease="1h")
+    for job in jobs:
+        broker.publish("t/a", job)
+
+
+def wait_reasons(broker, count):
+    wait_for(lambda: len(broker.read_all("$dead/%23")) >= count, 30, "the dead letters")
+    return {letter["body"]: letter["meta"]["dead-reason"] for letter in broker.read_all("$dead/%23")}
+
+
+def test_a_client_opens_only_what_it_needs(broker):
+    # Broken if a client connects before its first call, needs a thread or a loop to publish, or leaves a socket open.
+    program = """
+        def count():
+            print(len(os.listdir("/proc/self/fd")) - files, threading.active_count())
+        files = len(os.listdir("/proc/self/fd"))
+        client = hearsay.Client(URL)
+        count()
+        client.publish("t", "x")
+        count()
+        for _ in range(50):
+            client.publish("t", "x")
+        client.close()
+        count()
+    """
+    assert run(broker.url(), program) == ["0 1", "1 1", "0 1"]
+
+
+def test_threads_and_children_share_a_client(broker):
+    # Broken if a child uses its parent's connection, keys or lock, or ends the parent's subscription when it exits.
+    program = """
+        client = hearsay.Client(URL)
+        def publish(name):
+            for number in range(30):
+                print(end=f"{client.publish('t', f'{name} {number}').id} {name} {number}\\n")
+        publish("first")
+        reader = client.follow("t", cursor="earliest")
+        next(reader)
+        threads = [threading.Thread(target=publish, args=[f"thread-{number}"]) for number in range(8)]
+        for thread in threads:
+            thread.start()
+        if not os.fork():
+            client.publish("child", "x")
+            reader.close()
+            client.close()
+            os._exit(0)
+        assert os.wait()[1] == 0
+        for thread in threads:
+            thread.join()
+        client.publish("t", "last")
+        assert any(message.text == "last" for message in reader)
+    """
+    receipts = run(broker.url(), program)
+    assert sorted(receipts) == sorted(f"{m['id']} {m['body']}" for m in broker.read_all("t")[:-1])
+    assert len(receipts) == 270 and bodies(broker, "child") == ["x"]
+
+
+def test_an_interrupted_thread_fails_no_other(broker):
+    # Broken if an exception from a signal handler, at any point of a publish, loses or swaps another thread's receipt.
+    program = """
+        class Alarm(BaseException): pass
+        def interrupt(*_):
+            global is_armed
+            if is_armed:
+                is_armed = False
+                raise Alarm
+        def publish(name):
+            for number in range(150):
+                receipts[client.publish("t", f"{name} {number}").id] = f"{name} {number}"
+        client, receipts, is_armed = hearsay.Client(URL), {}, False
+        signal.signal(signal.SIGALRM, interrupt)
+        signal.setitimer(signal.ITIMER_REAL, 0.001, 0.0013)
+        threads = [threading.Thread(target=publish, args=[number]) for number in range(3)]
+        for thread in threads:
+            thread.start()
+        while any(thread.is_alive() for thread in threads):
+            try:
+                is_armed = True
+                client.publish("main", "x")
+                is_armed = False
+            except Alarm:
+                pass
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        assert len(receipts) == 450 and receipts == {message.id: message.text for message in client.read("t")}
+    """
+    run(broker.url(), program)
+
+
+def test_a_signal_handler_can_publish(broker):
+    # Broken if a publish from a signal handler waits for the publish that it has interrupted.
+    program = """
+        client = hearsay.Client(URL)
+        def on_alarm(*_):
+            os.kill(int(sys.argv[2]), signal.SIGCONT)
+            client.publish("handler", "x")
+        signal.signal(signal.SIGALRM, on_alarm)
+        os.kill(int(sys.argv[2]), signal.SIGSTOP)
+        signal.setitimer(signal.ITIMER_REAL, 0.1)
+        client.publish("main", "x")
+    """
+    run(broker.url(), program, broker.pid)
+    assert bodies(broker, "handler") == bodies(broker, "main") == ["x"]
+
+
+STOPS = {
+    "from the handler": "client.close()",
+    "from a signal handler": "signal.raise_signal(signal.SIGTERM)",  # goes to the handler's thread
+    "from another thread": "threading.Thread(target=client.close).start()",
+}
+
+
+@pytest.mark.parametrize("concurrency", [1, 2])
+@pytest.mark.parametrize("stop", STOPS)
+def test_close_drains(stop, concurrency, broker):
+    # Broken if close() waits for its own handler, takes the client from that handler, or lets its job run again.
+    add_jobs(broker, *["job"] * (concurrency + 1))
+    program = f"""
+        client, running = hearsay.Client(URL), threading.Barrier({concurrency})
+        def handle(job):
+            if running.wait() == 0:
+                {STOPS[stop]}
+            while not job.stopping:
+                time.sleep(0.01)
+            client.publish("finished", job.id)
+        signal.signal(signal.SIGTERM, lambda *_: client.close())
+        client.work("g", handle, concurrency={concurrency})
+    """
+    run(broker.url(), program)
+    [left] = groups.take(broker, limit=10)
+    assert sorted([*bodies(broker, "finished"), left["id"]]) == sorted(m["id"] for m in broker.read_all("t/a"))
+
+
+BLOCKING_STOP = """
+    client = hearsay.Client(URL)
+    def handle(job):
+        {}
+    client.work("g", handle)
+"""
+ASYNCIO_STOP = """
+    async def main():
+        async def handle(job):
+            {}
+        client = hearsay.AsyncClient(URL)
+        worker = asyncio.create_task(client.work("g", handle))
+        await (running := asyncio.Event()).wait()
+        {}
+    asyncio.run(main())
+"""
+HANGS = "running.set(); await asyncio.sleep(600)"
+GIVING_BACK = {
+    "an error after the stop": BLOCKING_STOP.format("client.close(); 1 / 0"),
+    "the limit of close()": BLOCKING_STOP.format("client.close(timeout=0.05); time.sleep(600)"),
+    "the limit of drain()": ASYNCIO_STOP.format(HANGS, "await client.drain(0.05); await worker"),
+    "drain() in a handler": ASYNCIO_STOP.format("running.set(); await client.drain(); 1 / 0", "await worker"),
+    "the end of asyncio.run()": ASYNCIO_STOP.format(HANGS, "pass"),
+    "aclose()": ASYNCIO_STOP.format(
+        HANGS, "await client.aclose(); await asyncio.gather(worker, return_exceptions=True)"
+    ),
+}
+
+
+@pytest.mark.parametrize("cause", GIVING_BACK)
+def test_a_job_that_a_stop_cuts_short_costs_no_attempt(cause, broker):
+    # Broken if the program hangs, or its job stays leased or becomes a dead letter.
+    add_jobs(broker, "job")
+    run(broker.url(), GIVING_BACK[cause])
+    assert [job["attempt"] for job in groups.take(broker)] == [1]
+
+
+@pytest.mark.parametrize("form", ["blocking", "asyncio"])
+def test_nothing_that_a_handler_raises_leaves_the_worker_idle(form, broker):
+    # Broken if an exception outside Exception ends a runner in silence, or sys.exit() does not end the program.
+    raised = ["asyncio.CancelledError()", "GeneratorExit()", "BaseException('odd')", "Unprintable()", "SystemExit(7)"]
+    add_jobs(broker, *raised)
+    broker.publish("t/a", "None")
+    groups.call(broker, "g", in_flight=1)
+    program = """
+        class Unprintable(Exception):
+            __str__ = None
+        def handle(job):
+            raise eval(job.text)
+        if sys.argv[2] == "blocking":
+            hearsay.Client(URL).work("g", handle, job_timeout=600)
+        else:
+            asyncio.run(hearsay.AsyncClient(URL).work("g", handle))
+    """
+    run(broker.url(), program, form, status=7)
+    wanted = ["CancelledError", "GeneratorExit", "BaseException: odd", "Unprintable", "SystemExit: 7"]
+    assert wait_reasons(broker, len(raised)) == dict(zip(raised, wanted))
+
+
+def test_a_worker_does_not_collect_stuck_threads_for_ever(broker):
+    # Broken if each job that exceeds job_timeout leaves a thread behind, without any limit.
+    groups.make(broker, attempts=1)
+    program = """
+        client = hearsay.Client(URL)
+        client.publish_batch(hearsay.Draft("t/a", "") for _ in range(300))
+        try:
+            client.work("g", lambda job: time.sleep(600), concurrency=40, job_timeout=0.01)
+        except hearsay.HearsayError as error:
+            print(error.code)
+    """
+    assert run(broker.url(), program) == ["stuck"]
+
+
+def test_an_answer_can_be_cut_anywhere():
+    # Broken if the lines of an answer depend on how the network has divided its bytes, or nonsense is accepted.
+    program = r"""
+        from hearsay._http import Answer
+        body, wanted = '{"a":"ä"}\n{"b":2}\n'.encode(), [{"a": "ä"}, {"b": 2}]
+        chunks = b"".join(b"%x\r\n%b\r\n" % (len(part), part) for part in (body[:7], body[7:11], body[11:], b""))
+        head = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n"
+        chunked = head + b"Transfer-Encoding: chunked\r\n\r\n"
+        for data in chunked + chunks, head + b"content-length: %d\r\n\r\n" % len(body) + body:
+            for first in range(1, len(data)):
+                for second in range(first, len(data)):
+                    answer, parts = Answer(), (data[:first], data[first:second], data[second:])
+                    assert [line for part in parts if part for line in answer.feed(part)] == wanted
+                    assert answer.is_done and answer.keeps_connection
+        lengths = [head + b"Content-Length: " + rest for rest in (b"-1\r\n\r\n", b"2\r\n\r\n[]", b"3\r\n\r\n<p>")]
+        for data in b"SSH-2.0\r\n\r\n", head + b"x" * 70_000, chunked + b"-3\r\n", chunked + b"z\r\n", *lengths:
+            try:
+                print(Answer().feed(data))
+            except hearsay.HearsayError as error:
+                assert error.code == "unavailable"
+    """
+    assert run("", program) == []
+
+
+def test_an_answer_follows_what_any_reader_has_read(cluster):
+    # Broken if the cursor of a second reader displaces that of the first, whose message the new broker lacks.
+    left, right = (cluster.add(port, args=["--peers", "/dev/null"]).start() for port in free_ports(2))
+    left.publish("question", "x")
+    program = """
+        client = hearsay.Client([URL, sys.argv[2]])
+        next(client.follow("question", cursor="earliest"))
+        os.kill(int(sys.argv[3]), signal.SIGKILL)
+        hearsay.Client(sys.argv[2]).publish("other", "x")
+        next(client.follow("other", cursor="earliest"))
+        print(client.publish("answer", "x").causal, client.publish("answer", "x").causal)
+    """
+    assert run(left.url(), program, right.url(), left.pid) == ["False True"]
+    left.kill()
+
+
+class Proxy(socketserver.BaseRequestHandler):
+    """Speaks HTTP and SOCKS 5, and connects every client to the test's broker."""
+
+    def handle(self):
+        client, first = self.request, self.request.recv(65536)
+        self.server.seen.append(first)
+        if first.startswith(b"\5"):
+            client.sendall(b"\5\0")
+            self.server.seen.append(client.recv(65536))
+            client.sendall(b"\5\0\0\1" + bytes(6))
+        elif first.startswith(b"CONNECT"):
+            client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+        with socket.create_connection(("127.0.0.1", self.server.broker_port)) as broker, contextlib.suppress(OSError):
+            if first.startswith(b"POST"):
+                broker.sendall(first.replace(b"http://broker.test", b"", 1))
+            while data := (source := select.select([client, broker], [], [])[0][0]).recv(65536):
+                (broker if source is client else client).sendall(data)
+
+
+@pytest.mark.ci
+@pytest.mark.loopback_only
+def test_the_variables_for_proxies_and_certificates(cluster):
+    # Broken if a variable that httpx honours is ignored, or a proxy gets the requests for a loopback address.
+    folder = Path(cluster.folder, "authorities")
+    folder.mkdir()
+    cert, key = f"{folder}/broker.pem", f"{cluster.folder}/broker.key"
+    request = "req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=DNS:broker.test".split()
+    assert openssl(*request, "-out", cert, "-keyout", key).returncode == openssl("rehash", folder).returncode == 0
+    arguments = ["--tls-cert", cert, "--tls-key", key, "--allowed-hosts", "broker.test"]
+    broker = cluster.add(*free_ports(1), args=arguments).start()
+    program = """
+        try:
+            hearsay.Client(URL, timeout=float(sys.argv[2])).publish("t", "x")
+            asyncio.run(hearsay.AsyncClient(URL).publish("t", "x"))
+        except hearsay.HearsayError as error:
+            print(error)
+    """
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Proxy) as proxy, contextlib.ExitStack() as stack:
+        proxy.seen, proxy.broker_port, address = [], broker.port, f"127.0.0.1:{proxy.server_address[1]}"
+        threading.Thread(target=proxy.serve_forever, args=[0.05], daemon=True).start()
+        stack.callback(proxy.shutdown)
+
+        def publish(url, timeout=30, **variables):
+            proxy.seen.clear()
+            return "".join(run(url, program, timeout, **variables)), b"".join(proxy.seen)
+
+        error, seen = publish("http://broker.test", http_proxy=f"http://ann:a%40b@{address}", no_proxy=".broker.test")
+        assert not error and b"POST http://broker.test/topics" in seen and b"Basic YW5uOmFAYg==" in seen
+        error, seen = publish("https://broker.test", HTTPS_PROXY=address, SSL_CERT_FILE=cert)
+        assert not error and seen.startswith(b"CONNECT broker.test:443 ")
+        error, seen = publish("https://broker.test", all_proxy=f"socks5://{address}", SSL_CERT_DIR=str(folder))
+        assert not error and b"\x0bbroker.test\x01\xbb" in seen
+        assert publish(f"http://localhost:{broker.port}", all_proxy=address) == ("", b"")
+        error, seen = publish("http://broker.test", 0.1, http_proxy=address, no_proxy="other.test, TEST")
+        assert "no broker is available" in error and not seen
+
+
+def test_a_broker_for_tests_leaves_nothing_behind(tmp_path):
+    # Broken if the broker or its folder outlasts a test or its killed process, or a failure to start has no reason.
+    program = """
+        with hearsay.testing.Broker() as broker, hearsay.Client(broker.url) as client:
+            client.publish("t", "x")
+        assert not os.listdir(os.environ["TMPDIR"])
+        for start in lambda: hearsay.testing.Broker("--nonsense"), lambda: hearsay.testing.Broker(program="missing"):
+            try:
+                start()
+            except (RuntimeError, FileNotFoundError) as error:
+                print(repr(error))
+        broker = hearsay.testing.Broker()
+        assert os.listdir(os.environ["TMPDIR"])
+        os.kill(os.getpid(), signal.SIGKILL)
+    """
+    refused, missing = run("", program, status=-9, HEARSAY_PROGRAM=BIN, TMPDIR=str(tmp_path))
+    assert "--nonsense" in refused and "HEARSAY_PROGRAM" in missing
+    wait_for(lambda: not os.listdir(tmp_path), 30, "the removal of the folder")
+
+
+def test_both_descriptions_of_the_package_agree():
+    # Broken if pip gets another version or name from the git URL than from a release.
+    top, own = (tomllib.loads(Path(ROOT, f, "pyproject.toml").read_text())["project"] for f in (".", "clients/python"))
+    assert top == own | {"readme": "clients/python/README.md"}
