@@ -10,6 +10,7 @@ import {IDLE_MS} from "./socket.js";
 import {now, Timer} from "./time.js";
 
 const RETRY_MS = 60_000;
+const CHARACTERS_MAX = 512 * 1024; // by default, nginx cuts a request off at 1 MiB
 
 export class OpenRequest {
   #brokers;
@@ -17,6 +18,7 @@ export class OpenRequest {
   #exchange;
   #idleTimer = new Timer(() => this.#endIfIdle(), false);
   #usedAt = 0;
+  #characters = 0;
   /** For each broker, the time before which no request is opened. @type {number[]} */
   #retryAt = [];
   #isInUse;
@@ -64,13 +66,24 @@ export class OpenRequest {
           this.#retryAt[index] = 0;
           onLines(lines);
         },
-        onEnd,
+        onEnd: error => {
+          // The cause may be a proxy's limit, which would cut off the next open request, too.
+          if (this.#isInUse(exchange) && !exchange.wasIdle) this.#retryAt[index] = now() + RETRY_MS;
+          onEnd(error);
+        },
       },
       brokers.timeout,
     );
     exchange.expect(false);
     this.#exchange = exchange;
+    this.#characters = 0;
     this.#idleTimer.start(IDLE_MS);
+  }
+
+  /** Sends lines, and returns true if the request should end after their receipts. @param {string} text */
+  write(text) {
+    this.#exchange?.write(text);
+    return (this.#characters += text.length) > CHARACTERS_MAX;
   }
 
   #endIfIdle() {

@@ -23,6 +23,8 @@ import {encodeDuration} from "./wire.js";
 // A browser reads no receipts while it sends, so a much larger request could block both sides.
 const SENT_LINES_MAX = 1000;
 const SENT_CHARACTERS = 256 * 1024;
+const SURELY_SMALL_CHARACTERS = 8 * 1024;
+const SMALLER_MS = 60_000; // how long requests stay smaller after a proxy has refused one for its size
 const COPIES_WAIT_MS_MAX = 5000;
 const NDJSON = {Accept: "application/x-ndjson", "Content-Type": "application/x-ndjson"};
 
@@ -68,6 +70,7 @@ export class Queue {
   /** @type {Entry[]} */
   #sent = [];
   #sentCharacters = 0;
+  #smaller = {characters: SENT_CHARACTERS, until: 0};
   /** The entries that the carrier has refused for the time being. @type {Entry[]} */
   #refused = [];
   /** @type {Exchange | undefined} */
@@ -129,10 +132,10 @@ export class Queue {
     const body = this.#takeLines(after);
     if (!body) return;
 
-    this.#openRequest.prepare(this.#call, exchange => this.#listen(exchange));
+    if (open || now() >= this.#smaller.until) this.#openRequest.prepare(this.#call, exchange => this.#listen(exchange));
     if (open) {
       this.#carrier = open;
-      open.write(body);
+      if (this.#openRequest.write(body)) this.#state = "closing";
     } else {
       const listener = this.#listen(() => exchange);
       /** @type {Exchange} */
@@ -157,10 +160,11 @@ export class Queue {
 
   /** Moves as many entries as fit to #sent, and returns their lines. @param {After} [after] */
   #takeLines(after) {
+    const charactersMax = now() < this.#smaller.until ? this.#smaller.characters : SENT_CHARACTERS;
     let body = "";
     for (let entry; (entry = this.#peek()) && this.#sent.length < SENT_LINES_MAX; after = undefined) {
       // A large message travels alone, so that a proxy that refuses its request fails no other caller.
-      if (this.#sent.length > 0 && this.#sentCharacters + entry.line.length > SENT_CHARACTERS) break;
+      if (this.#sent.length > 0 && this.#sentCharacters + entry.line.length > charactersMax) break;
       body += entry.line;
       if (entry.key !== undefined) body += `,"key":${JSON.stringify(entry.key)}`;
       if (after) body += `,"after":${JSON.stringify(after.cursor)}`;
@@ -282,7 +286,14 @@ export class Queue {
 
   /** @param {Exchange} carrier @param {HearsayError | undefined} error */
   async #recover(carrier, error) {
+    const isTooLarge = error?.status === 413 && this.#sent.length > 1;
+    // A browser hides a refusal that lacks the headers for CORS, and nginx may close the connection before it is read.
+    const mayBeTooLarge =
+      carrier.status === 0 && this.#sent.length > 1 && this.#sentCharacters > SURELY_SMALL_CHARACTERS;
+    if (isTooLarge || (mayBeTooLarge && this.#attempts.failures >= this.#brokers.urls.length))
+      this.#smaller = {characters: this.#sentCharacters / 2, until: now() + SMALLER_MS};
     const entries = this.#takeBack();
+    if (isTooLarge) return this.#resume(); // each message may fit by itself
     this.#failure = error;
     this.#state = "recovering";
     try {

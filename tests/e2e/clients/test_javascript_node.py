@@ -170,6 +170,18 @@ def test_answers_that_are_not_what_was_asked_for(broker, node):
 
 
 @pytest.mark.ci
+def test_a_limit_whose_refusal_a_page_cannot_read(broker, node):
+    # Broken if messages that each fit through a proxy fail because they share a request, and fetch hides the status 413.
+    program = """
+        const limited = (url, init) => (init.body.length > 20_000 ? Promise.reject(new TypeError("CORS")) : fetch(url, init));
+        const page = new Client(url, {...options, fetch: limited});
+        await Promise.all(Array.from({length: 6}, (_, number) => page.publish("t", String(number).padEnd(8000))));
+    """
+    node(program, broker)
+    assert [message["body"].strip() for message in broker.read_all("t")] == list("012345")
+
+
+@pytest.mark.ci
 def test_the_parser_of_responses(node):
     # Broken if a cut in the input changes a response, or the parser accepts one whose end is unclear.
     program = r"""
