@@ -47,8 +47,9 @@ class Taker:
     Right after a change of brokers, it may mean that the new broker is cut off or behind.
     """
 
-    def __init__(self, brokers: Brokers, path: str, settings: str) -> None:
+    def __init__(self, brokers: Brokers, path: str, settings: str, is_hurried: bool) -> None:
         self._brokers, self._path, self._settings = brokers, path, settings
+        self._wait_s = 1 if is_hurried else TAKE_WAIT_S
         self.scope = Scope()
         self.is_taking = False
         self.check_due_at = monotonic() + READY_CHECK_S
@@ -67,11 +68,11 @@ class Taker:
 
     async def take(self, limit: int, is_stopping: Callable[[], bool]) -> list[Line]:
         """Makes one attempt. After a failure, it prepares the next one, and returns no jobs."""
-        form = b"wait=%d&limit=%d" % (TAKE_WAIT_S, min(limit, IDS_MAX))
+        form = b"wait=%d&limit=%d" % (self._wait_s, min(limit, IDS_MAX))
         try:
             self.is_taking = True
             try:
-                answer = await self._attempts.call_once(Call("POST", f"{self._path}/take", form, wait_s=TAKE_WAIT_S))
+                answer = await self._attempts.call_once(Call("POST", f"{self._path}/take", form, wait_s=self._wait_s))
             finally:
                 self.is_taking = False
         except HearsayError as error:

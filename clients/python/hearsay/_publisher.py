@@ -152,6 +152,7 @@ class Queue:
         self._is_led = False
         self._is_smooth = False  # the last round had one line, and went well on the open request
         self._progress_at = -math.inf
+        self._round_bytes_max = ROUND_BYTES_MAX
         self._trouble: HearsayError | None = None  # the leader has to move on before the next round
         self._last_trouble: HearsayError = Late()
         # The rest describes the round.
@@ -323,7 +324,7 @@ class Queue:
                     continue
                 fields = entry.fields
                 size += len(fields)
-                if lines and (size > ROUND_BYTES_MAX or len(lines) == ROUND_LINES_MAX):
+                if lines and (size > self._round_bytes_max or len(lines) == ROUND_LINES_MAX):
                     break
                 if cursors and (entry.chosen_key or entry.draft.key) and not entry.omits_after:
                     fields += b',"after":' + encode_text(merge_cursors(cursors.values())).encode()
@@ -331,7 +332,7 @@ class Queue:
                 key = entry.chosen_key
                 lines.append(b'%b%b,"key":"%b"}\n' % (start, fields, key) if key else start + fields + b"}\n")
                 self._unanswered.append((call, entry))
-            if size > ROUND_BYTES_MAX or len(lines) == ROUND_LINES_MAX:
+            if size > self._round_bytes_max or len(lines) == ROUND_LINES_MAX:
                 break
         self._line_count = len(lines)
         return b"".join(lines)
@@ -406,7 +407,9 @@ class Queue:
     def _break_round(self, error: HearsayError) -> None:
         self._causality.unmute_readers()
         try:
-            if self._attempts.blames_broker(error):
+            if error.status == 413 and len(self._unanswered) > 1:  # a proxy may accept each message alone
+                self._round_bytes_max = sum(len(entry.fields) for _, entry in self._unanswered) // 2
+            elif self._attempts.blames_broker(error):
                 self._trouble = error
         except HearsayError:
             self._attempts.reset()

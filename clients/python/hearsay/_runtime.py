@@ -6,7 +6,7 @@ Both runtimes promise that only one coroutine of a client runs between two await
 """
 
 import math
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractContextManager
 from time import monotonic
 from typing import Any, Protocol
@@ -109,14 +109,31 @@ class Scope:
 
 
 class Crew:
-    """Up to `limit` tasks that serve a queue. They start on demand, and wait for `signal` when they have no work."""
+    """Up to `limit` tasks that serve a queue, and start on demand.
 
-    def __init__(self, runtime: Runtime, limit: int, serve: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    Only one task is woken at a time, and it wakes the next if work is left. So quick jobs need few switches of tasks.
+    """
+
+    def __init__(self, runtime: Runtime, limit: int, serve: Callable[[], Awaitable[None]]) -> None:
         self._runtime, self._limit, self._serve = runtime, limit, serve
+        self._is_waking = False
         self.signal = runtime.signal()
         self.size = 0
 
     def wake(self) -> None:
-        if not self.signal.notify_one() and self.size < self._limit:
-            self._runtime.spawn(self._serve())
-            self.size += 1
+        if not self._is_waking:
+            self._is_waking = self.signal.notify_one()
+            if not self._is_waking and self.size < self._limit:
+                self._runtime.spawn(self._join())
+                self.size += 1
+                self._is_waking = True
+
+    async def _join(self) -> None:
+        self._is_waking = False
+        await self._serve()
+
+    async def rest(self) -> None:
+        try:
+            await self.signal.wait()
+        finally:
+            self._is_waking = False

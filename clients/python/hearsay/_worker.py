@@ -25,7 +25,7 @@ from typing import TypeAlias
 
 from ._brokers import Brokers, check_timeout
 from ._errors import FinalFailure, HearsayError, Interrupted, RetryLater, describe_with_type, log
-from ._groups import IDS_MAX, Result, Settler, Taker, path_of
+from ._groups import IDS_MAX, TAKE_WAIT_S, Result, Settler, Taker, path_of
 from ._runtime import Crew, Scope, Task
 from ._wire import Job, encode_duration, encode_form
 
@@ -97,7 +97,7 @@ class Worker:
         self._job_s = math.inf if job_timeout is None else job_timeout
         self._stop_s = math.inf if stop_timeout is None else stop_timeout
         self._scope = Scope()  # is closed when the worker has ended
-        self._taker = Taker(brokers, path_of(group), encode_form(**settings))
+        self._taker = Taker(brokers, path_of(group), encode_form(**settings), is_hurried=self._stop_s < TAKE_WAIT_S)
         self._settler = Settler(brokers, path_of(group), self._scope)
         self._runners = Crew(runtime, concurrency, lambda: self._guard(self._run_jobs))
         self._reporters = Crew(runtime, REPORTERS_MAX, lambda: self._guard(self._report_results))
@@ -111,6 +111,7 @@ class Worker:
         self._lease_s: float | None = None  # the group's lease, once a job has run long enough to need it
         self._is_declared = False
         self._active_at = 0.0  # the stop, or the end of a handler after it
+        self._limit_at = math.inf  # of the stop
         self.is_stopping = False
         self.error: BaseException | None = None  # run() raises it at the end
 
@@ -144,6 +145,7 @@ class Worker:
     async def _stop_hard(self) -> None:
         """Cancels the handlers, and gives their jobs back. The last take ends in the background."""
         self.stop()
+        self._limit_at = self._stop_s = math.inf
         for lease in self._leases.values():
             lease.verdict = GIVE_BACK
             if lease.runner and not lease.is_interrupted:
@@ -174,7 +176,8 @@ class Worker:
         self.announce_stop()
         while self._waiting:
             self._finish(self._waiting.popleft(), GIVE_BACK)
-        ends_at = monotonic() + min(self._stop_s, math.inf if timeout_s is None else timeout_s)
+        limit_s = min(self._stop_s, math.inf if timeout_s is None else timeout_s)
+        self._limit_at = ends_at = min(self._limit_at, monotonic() + limit_s)
         for lease in self._leases.values():
             if ends_at < lease.ends_at:
                 lease.ends_at, lease.verdict = ends_at, GIVE_BACK
@@ -225,6 +228,8 @@ class Worker:
             wake_at = min([now + self._job_s, *(lease.ends_at for lease in self._leases.values())])
             if self.is_stopping and not self._leases:
                 wake_at = self._active_at + STOP_S
+                if self._filled_slots and self._limit_at < math.inf:
+                    wake_at = max(wake_at, self._limit_at)  # the results may use the time that the program has allowed
                 if now >= wake_at or not (self._filled_slots or self._taker.is_taking):
                     return
             await self._changed.wait(wake_at - now)
@@ -285,10 +290,10 @@ class Worker:
         try:
             while not self.is_stopping:
                 if not waiting:
-                    await self._runners.signal.wait()
+                    await self._runners.rest()
                     continue
                 if len(waiting) > 1:
-                    self._runners.wake()  # each runner wakes the next, so quick handlers need only a few
+                    self._runners.wake()
                 lease, began_at = waiting.popleft(), monotonic()
                 lease.runner, lease.ends_at = runner, began_at + self._job_s
                 if not await self._run_job(lease, callers_thread is not None):
@@ -356,12 +361,10 @@ class Worker:
 
     async def _report_results(self) -> None:
         while not self._scope.is_closed:
-            for result in self._results:
-                if result not in self._travelling:
-                    await self._report(result)
-                    break
-            else:
-                await self._reporters.signal.wait()
+            due = [result for result in self._results if result not in self._travelling]
+            if len(due) > 1:
+                self._reporters.wake()
+            await (self._report(due[0]) if due else self._reporters.rest())
 
     async def _report(self, result: Result) -> None:
         names = self._results.pop(result)
