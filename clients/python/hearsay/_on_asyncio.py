@@ -96,6 +96,8 @@ class LoopSignal:
         while self._waiters:
             wake(self._waiters.popitem()[0])
 
+    notify_in_turn = notify
+
 
 class LoopLink(asyncio.BufferedProtocol):
     """A timer for each read would cost a fifth of a publish, so a link keeps its timer until that fires."""

@@ -13,6 +13,7 @@ import signal
 import socket
 import sys
 import threading
+from collections import OrderedDict
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from time import monotonic
@@ -35,6 +36,7 @@ class OnThreads:
         self._pid = os.getpid()
         self._lock: Any = threading.RLock()  # is never nested, but knows its owner after Ctrl-C
         self._inside: set[int] = set()
+        self.in_turn: OrderedDict[Any, None] = OrderedDict()  # the first of these waiters is awake, and wakes the next
 
     def is_inside(self) -> bool:
         """Returns True if this thread is in the middle of run(), as a signal handler or a handler for logs may be."""
@@ -100,7 +102,20 @@ class OnThreads:
                 signal.signal(signal.SIGURG, signal.SIG_DFL)
 
     async def pause(self) -> None:
-        pass
+        if self.in_turn and not is_main_thread():
+            waiter = threading.Lock()
+            waiter.acquire()
+            try:
+                self.in_turn[waiter] = None
+                self.block(waiter.acquire)
+            finally:
+                self.end_turn(waiter)
+
+    def end_turn(self, waiter: Any) -> None:
+        if waiter in self.in_turn:
+            del self.in_turn[waiter]
+            if self.in_turn:
+                wake(next(iter(self.in_turn)))
 
     async def call(self, function: Callable[..., object], *args: Any) -> Any:
         result = self.block(self._call_outside, function, args)
@@ -144,8 +159,13 @@ class ThreadTask:
             raise Interrupted("the time for stopping the worker is up")
 
 
-def acquire(lock: Any, timeout_s: float) -> None:
-    deadline, slice_s = monotonic() + timeout_s, MAIN_WAIT_S_MAX if is_main_thread() else math.inf
+def wake(waiter: Any) -> None:
+    if waiter.locked():
+        waiter.release()
+
+
+def acquire(lock: Any, timeout_s: float, slice_s: float) -> None:
+    deadline = monotonic() + timeout_s
     while timeout_s > 0:
         wait_s = min(timeout_s, slice_s)
         if lock.acquire(True, wait_s if wait_s < threading.TIMEOUT_MAX else -1):
@@ -158,29 +178,38 @@ class ThreadSignal:
 
     def __init__(self, runtime: OnThreads) -> None:
         self._runtime = runtime
-        self._waiters: dict[Any, None] = {}
+        self._waiters: dict[Any, bool] = {}  # locks, each with whether the main thread waits for it
 
     async def wait(self, timeout_s: float = math.inf) -> None:
         waiter = threading.Lock()
         waiter.acquire()
         try:
-            self._waiters[waiter] = None
-            self._runtime.block(acquire, waiter, timeout_s)
+            self._waiters[waiter] = is_main = is_main_thread()
+            self._runtime.block(acquire, waiter, timeout_s, MAIN_WAIT_S_MAX if is_main else math.inf)
         finally:
             self._waiters.pop(waiter, None)
+            self._runtime.end_turn(waiter)
+
+    def notify_in_turn(self) -> None:
+        """Threads that wake together would only fall asleep again, until the interpreter's lock is free."""
+        in_turn = self._runtime.in_turn
+        for waiter, is_main in self._waiters.items():
+            if is_main or not in_turn:
+                wake(waiter)
+            if not is_main:  # a signal handler may hold the main thread up, so no other may wait for it
+                in_turn[waiter] = None
 
     def notify_one(self) -> bool:
         if not self._waiters:
             return False
-        self._waiters.popitem()[0].release()
+        wake(self._waiters.popitem()[0])
         return True
 
     def notify(self) -> None:
         # If Ctrl-C ends this loop, a repetition still finds the waiters that are left.
         if self._waiters:
             for waiter in list(self._waiters):
-                if waiter.locked():
-                    waiter.release()
+                wake(waiter)
             self._waiters.clear()
 
 

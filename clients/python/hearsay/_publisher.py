@@ -77,7 +77,7 @@ class Publish:
 
     def finish(self) -> None:
         if self.signal:
-            self.signal.notify()
+            self.signal.notify_in_turn()
         self.is_over = True
 
 

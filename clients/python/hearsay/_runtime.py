@@ -45,6 +45,9 @@ class Signal(Protocol):
     def notify(self) -> None:
         """Wakes all tasks."""
 
+    def notify_in_turn(self) -> None:
+        """Is like notify(), but cheaper if many signals are notified at once."""
+
 
 class Task(Protocol):
     def cancel(self) -> bool:
@@ -68,7 +71,7 @@ class Runtime(Protocol):
         """Returns the calling thread as a task that may run handlers, or None if the runtime has no threads."""
 
     async def pause(self) -> None:
-        """Lets an event loop run its other tasks."""
+        """Lets the tasks run that have been woken."""
 
     async def call(self, function: Callable[..., object], *args: Any) -> Any:
         """Calls a function of the program, which may take long, and may use the client."""
