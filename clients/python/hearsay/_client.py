@@ -72,10 +72,12 @@ class AsyncClient:
         if not (session := self._sessions.get(loop)):
             if self._is_closed:
                 raise closed_error()
-            for other in list(self._sessions):
-                if isinstance(other, asyncio.AbstractEventLoop) and other.is_closed():
-                    self._sessions.pop(other, None)
-            session = self._sessions[loop] = Session(OnAsyncio(loop), self._settings)
+            session = Session(OnAsyncio(loop), self._settings)
+            for other_loop, other in list(self._sessions.items()):
+                session.brokers.index = other.brokers.index  # Django may create a loop for each request
+                if isinstance(other_loop, asyncio.AbstractEventLoop) and other_loop.is_closed():
+                    self._sessions.pop(other_loop, None)
+            self._sessions[loop] = session
         return session
 
     async def _iterate(self, begin: Callable[[Session], Reader[T]]) -> AsyncGenerator[T, None]:

@@ -5,7 +5,7 @@
 """
 
 import os
-import select
+import selectors
 import subprocess
 import tempfile
 from typing import Self
@@ -41,8 +41,9 @@ class Broker:
                 raise FileNotFoundError(f"cannot find {os.fspath(program)!r}: {advice}") from None
             assert self._process.stdout
             try:
-                has_spoken = select.select([self._process.stdout], [], [], START_S)[0]
-                line = self._process.stdout.readline() if has_spoken else b""
+                with selectors.DefaultSelector() as selector:
+                    selector.register(self._process.stdout, selectors.EVENT_READ)
+                    line = self._process.stdout.readline() if selector.select(START_S) else b""
                 if not line.strip().isdigit():
                     log.seek(0)
                     reason = log.read()[-2000:].decode(errors="replace").strip() or "it has printed no port"

@@ -6,6 +6,7 @@ import re
 import select
 import socket
 import socketserver
+import ssl
 import subprocess
 import sys
 import textwrap
@@ -283,23 +284,83 @@ def test_an_answer_follows_what_any_reader_has_read(cluster):
     left.kill()
 
 
+def relay(client, broker, seen):
+    with contextlib.suppress(OSError):
+        while data := (source := select.select([client, broker], [], [])[0][0]).recv(65536):
+            if source is client:
+                seen.append(data)
+            (broker if source is client else client).sendall(data)
+
+
 class Proxy(socketserver.BaseRequestHandler):
-    """Speaks HTTP and SOCKS 5, and connects every client to the test's broker."""
+    """Speaks HTTP, also with TLS, and SOCKS 5. It connects every client to the test's broker, and notes what it sends."""
 
     def handle(self):
-        client, first = self.request, self.request.recv(65536)
-        self.server.seen.append(first)
-        if first.startswith(b"\5"):
-            client.sendall(b"\5\0")
-            self.server.seen.append(client.recv(65536))
-            client.sendall(b"\5\0\0\1" + bytes(6))
-        elif first.startswith(b"CONNECT"):
-            client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
-        with socket.create_connection(("127.0.0.1", self.server.broker_port)) as broker, contextlib.suppress(OSError):
-            if first.startswith(b"POST"):
+        client, seen = self.request, self.server.seen
+        if client.recv(1, socket.MSG_PEEK) == b"\x16":
+            client = self.server.tls.wrap_socket(client, server_side=True)
+        seen.append(first := client.recv(65536))
+        with client, socket.create_connection(("127.0.0.1", self.server.broker_port)) as broker:
+            if first.startswith(b"\5"):
+                for answer in b"\5\2", b"\1\0":
+                    client.sendall(answer)
+                    seen.append(client.recv(65536))
+                client.sendall(b"\5\0\0\1" + bytes(6))
+            elif first.startswith(b"CONNECT"):
+                client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+            else:
                 broker.sendall(first.replace(b"http://broker.test", b"", 1))
-            while data := (source := select.select([client, broker], [], [])[0][0]).recv(65536):
-                (broker if source is client else client).sendall(data)
+            relay(client, broker, seen)
+
+
+def start_proxy(cluster, broker):
+    proxy = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Proxy)
+    proxy.seen, proxy.broker_port, proxy.address = [], broker.port, f"127.0.0.1:{proxy.server_address[1]}"
+    proxy.daemon_threads = True
+    threading.Thread(target=proxy.serve_forever, args=[0.05], daemon=True).start()
+    cluster.closers += [proxy.shutdown, proxy.server_close]
+    return proxy
+
+
+def test_publishes_and_results_share_requests(cluster):
+    # Broken if each publish or result costs a request, or a worker asks for more jobs than it has free slots.
+    [broker] = cluster.make(1)
+    proxy = start_proxy(cluster, broker)
+    program = """
+        async def main():
+            async def handle(job):
+                ids.add(job.id)
+                if len(ids) == 40:
+                    await client.drain()
+            async with hearsay.AsyncClient(URL) as client:
+                for _ in range(40):
+                    await client.publish("t", "x")
+                await client.work("g", handle, topic="t", start="earliest", concurrency=8)
+        ids = set()
+        asyncio.run(main())
+    """
+    run(f"http://{proxy.address}", program)
+    seen = b"".join(proxy.seen).decode()
+    assert seen.count("POST /topics ") < 20 and seen.count("POST /groups/g/done ") < 20
+    assert max(map(int, re.findall(r"limit=(\d+)", seen))) == 8
+
+
+def test_an_open_request_that_has_closed_is_no_failure(broker):
+    # Broken if the client warns or pauses because its idle request has ended, as it does when a proxy's timeout passes.
+    program = """
+        import logging, socket
+        logging.basicConfig(stream=sys.stdout)
+        client = hearsay.Client(URL)
+        for _ in range(10):
+            client.publish("t", "x")
+        for name in os.listdir("/proc/self/fd"):
+            if int(name) > 2 and "socket:" in os.path.realpath(f"/proc/self/fd/{name}"):
+                with socket.socket(fileno=os.dup(int(name))) as copy:
+                    copy.shutdown(socket.SHUT_RDWR)
+        client.publish("t", "without a key", delay="1ms")
+    """
+    assert run(broker.url(), program) == []
+    wait_for(lambda: bodies(broker, "t") == ["x"] * 10 + ["without a key"], 30, "each message once")
 
 
 @pytest.mark.ci
@@ -309,7 +370,9 @@ def test_the_variables_for_proxies_and_certificates(cluster):
     folder = Path(cluster.folder, "authorities")
     folder.mkdir()
     cert, key = f"{folder}/broker.pem", f"{cluster.folder}/broker.key"
-    request = "req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=DNS:broker.test".split()
+    request = (
+        "req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=DNS:broker.test,IP:127.0.0.1".split()
+    )
     assert openssl(*request, "-out", cert, "-keyout", key).returncode == openssl("rehash", folder).returncode == 0
     arguments = ["--tls-cert", cert, "--tls-key", key, "--allowed-hosts", "broker.test"]
     broker = cluster.add(*free_ports(1), args=arguments).start()
@@ -320,24 +383,24 @@ def test_the_variables_for_proxies_and_certificates(cluster):
         except hearsay.HearsayError as error:
             print(error)
     """
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Proxy) as proxy, contextlib.ExitStack() as stack:
-        proxy.seen, proxy.broker_port, address = [], broker.port, f"127.0.0.1:{proxy.server_address[1]}"
-        threading.Thread(target=proxy.serve_forever, args=[0.05], daemon=True).start()
-        stack.callback(proxy.shutdown)
+    proxy = start_proxy(cluster, broker)
+    proxy.tls, address = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), proxy.address
+    proxy.tls.load_cert_chain(cert, key)
 
-        def publish(url, timeout=30, **variables):
-            proxy.seen.clear()
-            return "".join(run(url, program, timeout, **variables)), b"".join(proxy.seen)
+    def publish(url, timeout=30, **variables):
+        proxy.seen.clear()
+        return "".join(run(url, program, timeout, **variables)), b"".join(proxy.seen)
 
-        error, seen = publish("http://broker.test", http_proxy=f"http://ann:a%40b@{address}", no_proxy=".broker.test")
-        assert not error and b"POST http://broker.test/topics" in seen and b"Basic YW5uOmFAYg==" in seen
-        error, seen = publish("https://broker.test", HTTPS_PROXY=address, SSL_CERT_FILE=cert)
+    error, seen = publish("http://broker.test", http_proxy=f"http://ann:a%40b@{address}", no_proxy=".broker.test")
+    assert not error and b"POST http://broker.test/topics" in seen and b"Basic YW5uOmFAYg==" in seen
+    for url in address, f"https://{address}":
+        error, seen = publish("https://broker.test", HTTPS_PROXY=url, SSL_CERT_FILE=cert)
         assert not error and seen.startswith(b"CONNECT broker.test:443 ")
-        error, seen = publish("https://broker.test", all_proxy=f"socks5://{address}", SSL_CERT_DIR=str(folder))
-        assert not error and b"\x0bbroker.test\x01\xbb" in seen
-        assert publish(f"http://localhost:{broker.port}", all_proxy=address) == ("", b"")
-        error, seen = publish("http://broker.test", 0.1, http_proxy=address, no_proxy="other.test, TEST")
-        assert "no broker is available" in error and not seen
+    error, seen = publish("https://broker.test", all_proxy=f"socks5://ann:x@{address}", SSL_CERT_DIR=str(folder))
+    assert not error and b"\3ann\1x" in seen and b"\x0bbroker.test\x01\xbb" in seen
+    assert publish(f"http://localhost:{broker.port}", all_proxy=address) == ("", b"")
+    error, seen = publish("http://broker.test", 0.1, http_proxy=address, no_proxy="other.test, TEST")
+    assert "no broker is available" in error and not seen
 
 
 def test_a_broker_for_tests_leaves_nothing_behind(tmp_path):
