@@ -3,7 +3,7 @@
 /** @import {Brokers} from "./brokers.js" */
 /** @import {Call, Listener} from "./exchange.js" */
 /** @import {Signal} from "./scope.js" */
-import {HearsayError, isFromStranger, isTransient, unavailable} from "./errors.js";
+import {HearsayError, isFromStranger, isRedirect, isTransient, unavailable} from "./errors.js";
 import {Exchange} from "./exchange.js";
 import {onAbort, sleep} from "./scope.js";
 import {now, Timer} from "./time.js";
@@ -28,6 +28,8 @@ export class Attempts {
   #detour;
   /** The operation goes on even if no broker in reach has its group. */
   waitsForGroup = false;
+  /** The operation has tried each address without that, in vain. */
+  followsRedirects = false;
   #refusedLogins = 0;
   #hasReconnected = false;
   /** The error to end with if no other address does better. @type {HearsayError | undefined} */
@@ -49,6 +51,7 @@ export class Attempts {
   /** Forgets the failures, because the operation has made progress. */
   reset() {
     this.failures = this.#refusedLogins = 0;
+    this.followsRedirects = false;
     this.#hasReconnected = false;
     this.#verdict = this.#detour = undefined;
     if (this.timeout < Infinity) this.deadline = now() + this.timeout;
@@ -56,6 +59,7 @@ export class Attempts {
 
   /** @param {Call} call @param {Listener} listener */
   open(call, listener, budgetMs = this.deadline - now()) {
+    if (this.followsRedirects) call = {...call, followsRedirects: true};
     return (this.exchange = new Exchange(this.brokers, this.index, call, listener, budgetMs));
   }
 
@@ -128,7 +132,12 @@ export class Attempts {
     if (error.code === "no_group" || this.#detour !== undefined) this.#detour = (exchange.index + 1) % urls.length;
     else brokers.leave(exchange.index);
     if (brokers.hasAnswered && this.#verdict?.code === "http_error") this.#verdict = undefined;
-    if (++this.failures >= urls.length && this.#verdict) throw this.#verdict;
+    if (++this.failures >= urls.length && this.#verdict) {
+      // No address is a broker itself, but a redirect may lead to one, as from http to https.
+      if (!isRedirect(this.#verdict) || this.followsRedirects) throw this.#verdict;
+      this.followsRedirects = true;
+      return void (this.failures = 0);
+    }
 
     const problem = `${urls[exchange.index]}: ${error.message}`;
     const rounds = Math.floor((this.failures - 1) / urls.length);

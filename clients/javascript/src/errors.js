@@ -41,8 +41,13 @@ export function isTransient({status, code}) {
 }
 
 /** Returns true for what a proxy answers while it has no route to its broker. @param {HearsayError} error */
-export function isFromStranger({status = 0, code}) {
-  return code === "http_error" && (status === 404 || (status >= 300 && status < 400));
+export function isFromStranger(error) {
+  return isRedirect(error) || (error.code === "http_error" && error.status === 404);
+}
+
+/** @param {HearsayError} error */
+export function isRedirect({status = 0, code}) {
+  return code === "http_error" && status >= 300 && status < 400;
 }
 
 /** @param {string} problem @param {unknown} [cause] */

@@ -28,6 +28,7 @@ const LINE_CHARACTERS_MAX = 128 * 1024 * 1024; // holds the largest message, eve
  * @property {boolean} [isStream] the answer is endless
  * @property {boolean} [staysOpen] the body continues with write()
  * @property {boolean} [isBackground] the call keeps no process alive
+ * @property {boolean} [followsRedirects] if a broker answers, all later calls follow them, too
  *
  * @typedef {object} Listener
  * @property {() => void} [onAccepted]
@@ -91,7 +92,15 @@ export class Exchange {
     if (body !== undefined) headers["Content-Type"] = "application/x-www-form-urlencoded";
     Object.assign(headers, this.#call.headers);
     try {
-      const request = {method, path, headers, body, staysOpen, isBackground};
+      const request = {
+        method,
+        path,
+        headers,
+        body,
+        staysOpen,
+        isBackground,
+        followsRedirects: this.#call.followsRedirects,
+      };
       this.#link = transport.open(this.index, request, this, isStream);
     } catch (cause) {
       this.onEnd(cause);
@@ -180,11 +189,17 @@ export class Exchange {
     }
     if (this.#unfinished) this.onText("\n");
     if (this.status === 204) this.#noteAnswer();
+    if (this.#call.followsRedirects && !this.#brokers.hasAnswered) return this.#fail("the redirect leads to no broker");
     this.#end();
   }
 
-  #noteAnswer() {
+  #noteBroker() {
     this.#brokers.hasAnswered = true;
+    if (this.#call.followsRedirects) this.#brokers.transport.followsRedirects = true;
+  }
+
+  #noteAnswer() {
+    this.#noteBroker();
     this.#brokers.failing.delete(this.index);
   }
 
@@ -195,7 +210,7 @@ export class Exchange {
       const detail = `status ${status} from a proxy or another server; check that the URL is the broker's final address`;
       return this.#end(refusal({status, code: "http_error", detail}));
     }
-    this.#brokers.hasAnswered = true;
+    this.#noteBroker();
     this.#end(refusal({status, code, detail}));
   }
 

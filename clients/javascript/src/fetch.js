@@ -7,7 +7,7 @@
  * @param {(url: string, init: RequestInit) => Promise<Response>} fetch
  * @param {string} url @param {Request} request @param {Receiver} receiver @returns {Link}
  */
-export function openFetch(fetch, url, {method, path, headers, body}, receiver) {
+export function openFetch(fetch, url, {method, path, headers, body, followsRedirects}, receiver) {
   const controller = new AbortController();
   const {signal} = controller;
   /** @type {ReadableStreamDefaultReader | undefined} */
@@ -18,7 +18,8 @@ export function openFetch(fetch, url, {method, path, headers, body}, receiver) {
   let hasEnded = false;
 
   async function receive() {
-    const response = await fetch(url + path, {method, headers, body, signal, redirect: "manual"});
+    const redirect = followsRedirects ? "follow" : "manual";
+    const response = await fetch(url + path, {method, headers, body, signal, redirect});
     reader = response.body?.getReader();
     if (signal.aborted) return void (await reader?.cancel());
     // A browser hides the status of a redirect.

@@ -10,6 +10,7 @@ export interface Request {
   staysOpen?: boolean;
   /** The request does not keep a Node.js process alive, if the transport can arrange that. */
   isBackground?: boolean;
+  followsRedirects?: boolean;
 }
 
 /** A transport never calls its receiver before it has returned the link, or after close(). */

@@ -15,6 +15,8 @@ const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
 const globals = globalThis;
 
 export class Transport {
+  /** The brokers can only be reached through redirects, which fetch() follows. */
+  followsRedirects = false;
   #urls;
   #fetch;
   /** One for each broker, if the client may use sockets. @type {Pool[] | undefined} */
@@ -42,7 +44,7 @@ export class Transport {
 
   /** A program may set the dispatcher of fetch() at any time. @param {number} index */
   usesSockets(index) {
-    if (!this.#pools) return false;
+    if (!this.#pools || this.followsRedirects) return false;
     // Newer versions of undici keep a wrapper of their dispatcher in the old place, until an older version replaces it.
     const old = globals[OLD_DISPATCHER];
     const dispatcher = !old || old.constructor?.name === "Dispatcher1Wrapper" ? globals[NEW_DISPATCHER] : old;
@@ -56,6 +58,8 @@ export class Transport {
   /** @param {number} index @param {Request} request @param {Receiver} receiver @returns {Link} */
   open(index, request, receiver, isStream = false) {
     const url = this.#urls[index];
+    if (this.followsRedirects || request.followsRedirects)
+      return openFetch(this.#fetch, url, {...request, followsRedirects: true}, receiver);
     const useFetch = (/** @type {Receiver} */ target) => openFetch(this.#fetch, url, request, target);
     if (this.#pools && this.usesSockets(index)) return this.#pools[index].open(request, receiver);
     return isStream && this.#hasWebSockets ? openWebSocket(url, request, receiver, useFetch) : useFetch(receiver);

@@ -138,19 +138,19 @@ def test_removing_a_group_ends_its_workers(cluster, connect):
 @pytest.mark.ci
 @pytest.mark.parametrize("status", [404, 302, 307])
 def test_a_proxy_that_answers_by_itself(status, cluster, connect, proxy):
-    # Broken if a proxy's own answer ends a call, a redirect is followed, or a wrong address is tried for ever.
+    # Broken if a proxy's own answer ends a call, a redirect is preferred to a broker, or a wrong address is tried for ever.
     [broker], wrong = cluster.make(1), f"{proxy.url}/{status}"
     finish(c.publish("t", "job", retain=True) for c in connect(wrong, broker))
     assert all(reader.wait_items(4) for reader in [c.follow("t", cursor="earliest") for c in connect(wrong, broker)])
     assert all(watch.wait_items(1) for watch in [c.watch("t") for c in connect(wrong, broker)])
     _, worked = start_workers(connect(wrong, broker), topic="t", start="earliest")
     wait_worked(worked, b"job")
+    assert "/200/login" not in proxy.paths
 
     lost = connect(wrong)
     assert_refused(
         [call for c in lost for call in (c.publish("t", ""), c.follow("t"), c.work("g", print))], "http_error"
     )
-    assert "/200/login" not in proxy.paths
 
 
 @pytest.mark.long

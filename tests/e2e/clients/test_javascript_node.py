@@ -170,6 +170,26 @@ def test_answers_that_are_not_what_was_asked_for(broker, node):
 
 
 @pytest.mark.ci
+def test_an_only_address_that_redirects_to_the_broker(broker, node):
+    # Broken if a program fails whose URL leads to the broker through a redirect, as it could with 0.5.0.
+    program = """
+        const {createServer} = await import("node:http");
+        const redirect = (request, response) => response.writeHead(308, {location: url + request.url}).end();
+        const server = createServer(redirect).listen(0, "127.0.0.1");
+        await once(server, "listening");
+        const connect = () => new Client(`http://127.0.0.1:${server.address().port}`, options);
+        const publisher = connect();
+        for (const body of ["1", "2", "3"]) await publisher.publish("t", body);
+        equal((await connect().follow("t", {cursor: "earliest", signal}).next()).value.text, "1");
+        const jobs = [];
+        await connect().work("g", job => jobs.push(job.text) === 3 && stop.abort(), {topic: "t", start: "earliest", signal});
+        deepEqual([jobs, errors], [["1", "2", "3"], []]);
+        server.close().closeAllConnections();
+    """
+    node(program, broker)
+
+
+@pytest.mark.ci
 def test_a_limit_whose_refusal_a_page_cannot_read(broker, node):
     # Broken if messages that each fit through a proxy fail because they share a request, and fetch hides the status 413.
     program = """
