@@ -200,7 +200,7 @@ class Attempts:
         self._scope.check()
         self.index = brokers.index
         route, pool = brokers.routes[self.index], brokers.pools[self.index]
-        self._login = await brokers.login.fetch(self._scope, self._within(SILENCE_S))
+        self._login = await brokers.login.fetch(self._scope, self._within(SILENCE_S)) or route.login
         if link := pool.take():
             return Exchange(link, self._scope, pool, was_idle=True).begin(route, call, self._login)
         # Once each broker has failed, the cause may be a slow network, so connections get more time.

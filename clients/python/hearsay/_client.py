@@ -53,14 +53,15 @@ class AsyncClient:
     ) -> None:
         """Takes the URLs of one or more brokers. The first call connects.
 
+        user, password: a login; without it and without a token, the client uses the host's entry in ~/.netrc
         token: a user's secret or a JSON Web Token; a function is called again when a broker refuses its last result
         tls: a context with your own certificate authority or client certificate
         timeout: seconds for which the client tries to publish, to settle a job, or to get a reply
         replies: the topic below which replies to requests arrive
         json_default: turns a value that JSON lacks, such as a date, into one that it has, as `default` of json.dumps()
         """
-        trust = Trust(tls)
-        routes = [Route(url, trust) for url in ([brokers] if isinstance(brokers, str) else brokers) or [""]]
+        urls, trust = [brokers] if isinstance(brokers, str) else list(brokers), Trust(tls)
+        routes = [Route(url, trust, uses_netrc=not (user or token)) for url in urls or [""]]
         check_timeout(timeout)
         self._settings = Settings(routes, encode_login(user, password, token), token, timeout, replies, json_default)
         self._sessions: dict[object, Session] = {}

@@ -72,6 +72,13 @@ class Exchange:
         self._was_idle = True
         self.link.write(b"%x\r\n%b\r\n" % (len(data), data))
 
+    async def read_status(self, timeout_s: float) -> int:
+        """Returns the status, or 0 if the head is late. The answer must have no lines yet."""
+        deadline = monotonic() + timeout_s
+        while not self.answer.status and (data := await self.link.read(deadline - monotonic())) is not None:
+            self.answer.feed(data)
+        return self.answer.status
+
     async def read(self, timeout_s: float) -> list[Line] | None:
         """Returns the next lines, [] at the end, or None if no byte arrives in time. A refusal raises an error."""
         answer = self.answer

@@ -23,7 +23,7 @@ ROUND_LINES_MAX = 1000
 ROUND_BYTES_MAX = 256 * 1024  # a larger message travels alone, so that a proxy's limit refuses only that one
 COPIES_WAIT_S_MAX = 5
 UPLOAD_BYTES_PER_S = 20_000  # the slowest link for which a large round gets enough time
-PROMPT_S = 0.05  # a lone publish that takes longer gets the general treatment, with its deadlines and probes
+SHORTCUT_S = 0.05  # a lone publish that takes longer gets the general treatment, with its deadlines and probes
 
 
 def decode_receipt(line: Line) -> Receipt:
@@ -167,13 +167,15 @@ class Queue:
         entry = call.entries[0]
         if len(call.entries) > 1 or not entry.chosen_key or not self._causality.has_only(self):
             return
-        if not (exchange := self._open.take_proven(self._brokers.index, call.began_at)):
+        if not self._open.has_receipts:
+            return
+        if not (exchange := self._open.take(self._brokers.index, call.began_at)):
             return
         self._is_smooth, self._exchange, self._after = False, exchange, None
         self._unanswered.append((call, entry))
         exchange.write(b'{%b,"key":"%b"}\n' % (entry.fields, entry.chosen_key))
         try:
-            answers = await exchange.read(PROMPT_S)
+            answers = await exchange.read(SHORTCUT_S)
             if answers and len(answers) == 1 and "status" not in answers[0]:
                 entry.receipt = receipt = decode_receipt(answers[0])
                 self._causality.written[self] = receipt.cursor
@@ -227,7 +229,7 @@ class Queue:
         if self._line_count > 1:
             await self._brokers.runtime.pause()  # the callers of the last round may be about to publish again
         index = self._brokers.index
-        exchange = await self._open.take(index)
+        exchange = self._open.take(index, monotonic())
         cursors = self._causality.collect(index, self if exchange and self._open.has_receipts else None)
         if not (body := self._collect_lines(cursors)):
             return False

@@ -6,6 +6,7 @@ The variables mean what they mean to httpx, except that loopback addresses never
 import base64
 import functools
 import ipaddress
+import netrc
 import os
 import re
 import socket
@@ -23,6 +24,16 @@ PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
 
 def encode_basic(user: str, password: str) -> str:
     return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
+
+
+def read_netrc_login(host: str) -> str:
+    """Returns the header Authorization for the host's own entry. The entry `default` is meant for other servers."""
+    for name in os.environ.get("NETRC", ""), "~/.netrc", "~/_netrc":
+        with suppress(OSError, ValueError, netrc.NetrcParseError):
+            if os.path.isfile(path := os.path.expanduser(name)):
+                user, _, password = netrc.netrc(path).hosts.get(host, ("", "", ""))
+                return encode_basic(user, password) if password else ""
+    return ""
 
 
 def is_loopback(host: str) -> bool:
@@ -82,7 +93,7 @@ class Trust:
 
 
 class Route:
-    def __init__(self, url: str, trust: Trust) -> None:
+    def __init__(self, url: str, trust: Trust, uses_netrc: bool) -> None:
         self.url, self._trust = url.rstrip("/"), trust
         try:
             parts = urlsplit(self.url)
@@ -101,6 +112,7 @@ class Route:
         self._proxy_login = (unquote(proxy.username or ""), unquote(proxy.password or "")) if proxy else ("", "")
         self._proxy_field = f"Proxy-Authorization: {encode_basic(*self._proxy_login)}\r\n" * any(self._proxy_login)
 
+        self.login = read_netrc_login(self._host) if uses_netrc else ""
         self.prefix = quote(parts.path, safe="/%:+=&;~!$'()*")  # of each request's path
         self.fields = f"Host: {host_field}\r\nUser-Agent: hearsay-client\r\n"
         if proxy and proxy.scheme.startswith("http") and not self._has_tls:

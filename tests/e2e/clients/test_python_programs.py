@@ -18,7 +18,7 @@ import pytest
 
 from support import groups
 from support.certificates import openssl
-from support.cluster import BIN, ROOT, clean_env, free_ports, wait_for
+from support.cluster import BIN, ROOT, clean_env, free_ports, pause, wait_for
 
 PRELUDE = "import asyncio, hearsay, os, signal, sys, threading, time\nURL = sys.argv[1]\n"
 ENV = {name: value for name, value in clean_env({}).items() if not re.search("(?i)_proxy$|^SSL_CERT", name)}
@@ -284,11 +284,12 @@ def test_an_answer_follows_what_any_reader_has_read(cluster):
     left.kill()
 
 
-def relay(client, broker, seen):
+def relay(client, broker, seen, hold_s):
     with contextlib.suppress(OSError):
         while data := (source := select.select([client, broker], [], [])[0][0]).recv(65536):
             if source is client:
                 seen.append(data)
+                pause(hold_s * (b"Transfer-Encoding: chunked" in data))
             (broker if source is client else client).sendall(data)
 
 
@@ -310,13 +311,13 @@ class Proxy(socketserver.BaseRequestHandler):
                 client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
             else:
                 broker.sendall(first.replace(b"http://broker.test", b"", 1))
-            relay(client, broker, seen)
+            relay(client, broker, seen, self.server.hold_s)
 
 
-def start_proxy(cluster, broker):
+def start_proxy(cluster, broker, hold_s=0):
     proxy = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Proxy)
     proxy.seen, proxy.broker_port, proxy.address = [], broker.port, f"127.0.0.1:{proxy.server_address[1]}"
-    proxy.daemon_threads = True
+    proxy.daemon_threads, proxy.hold_s = True, hold_s
     threading.Thread(target=proxy.serve_forever, args=[0.05], daemon=True).start()
     cluster.closers += [proxy.shutdown, proxy.server_close]
     return proxy
@@ -333,16 +334,46 @@ def test_publishes_and_results_share_requests(cluster):
                 if len(ids) == 40:
                     await client.drain()
             async with hearsay.AsyncClient(URL) as client:
+                await client.create_group("g", topic="t")
                 for _ in range(40):
                     await client.publish("t", "x")
-                await client.work("g", handle, topic="t", start="earliest", concurrency=8)
+                await client.work("g", handle, concurrency=8)
         ids = set()
         asyncio.run(main())
     """
-    run(f"http://{proxy.address}", program)
-    seen = b"".join(proxy.seen).decode()
-    assert seen.count("POST /topics ") < 20 and seen.count("POST /groups/g/done ") < 20
-    assert max(map(int, re.findall(r"limit=(\d+)", seen))) == 8
+
+    def keeps_request_open():
+        proxy.seen.clear()
+        run(f"http://{proxy.address}", program)
+        seen = b"".join(proxy.seen).decode()
+        assert seen.count("POST /groups/g/done ") < 20 and max(map(int, re.findall(r"limit=(\d+)", seen))) == 8
+        return seen.count("POST /topics ") == 3
+
+    wait_for(keeps_request_open, 60, "an open request")  # on a busy machine, the answer to its probe may be late
+
+
+def test_a_path_that_holds_lines_back_gets_whole_requests(cluster):
+    # Broken if each publish waits for a proxy that, like HAProxy by default, delays the pieces of an open request.
+    proxy = start_proxy(cluster, *cluster.make(1), hold_s=0.2)
+    run(f"http://{proxy.address}", "client = hearsay.Client(URL); [client.publish('t', 'x') for _ in range(10)]")
+    assert len(re.findall(rb'Content-Length: \d+\r\n\r\n{"topic"', b"".join(proxy.seen))) == 10
+
+
+def test_the_login_from_netrc(cluster, tmp_path):
+    # Broken if a client without a login ignores its host's entry, or sends a password that is meant for others.
+    proxy, file = start_proxy(cluster, *cluster.make(1)), tmp_path / "netrc"
+    program = """
+        for login in {}, {"user": "bob", "password": "x"}:
+            try:
+                hearsay.Client(URL, **login).groups()
+            except hearsay.HearsayError as error:
+                assert error.status == 401
+    """
+    for entry, wanted in ("machine 127.0.0.1", [b"YW5uOng="]), ("machine other.test", []), ("default", []):
+        proxy.seen.clear()
+        file.write_text(f"{entry} login ann password x\n")
+        run(f"http://{proxy.address}", program, NETRC=str(file))
+        assert re.findall(rb"Basic (\S+)", b"".join(proxy.seen)) == [*wanted, b"Ym9iOng="]
 
 
 def test_an_open_request_that_has_closed_is_no_failure(broker):
