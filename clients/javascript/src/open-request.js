@@ -1,7 +1,7 @@
 // A POST /topics that stays open, so that a publish costs one line instead of a request.
 //
 // Some proxies pass nothing on until a request has ended. So the request begins with an empty line, and carries messages
-// only after the head of its answer has arrived. It keeps no process alive, and ends when it has been idle for a while.
+// only if the head of its answer arrives promptly. It keeps no process alive, and ends when it has been idle for a while.
 
 /** @import {Brokers} from "./brokers.js" */
 /** @import {Call, Listener} from "./exchange.js" */
@@ -9,6 +9,7 @@ import {Exchange} from "./exchange.js";
 import {IDLE_MS} from "./socket.js";
 import {now, Timer} from "./time.js";
 
+const PROMPT_MS = 150; // by default, HAProxy holds each piece of an open request for 200 ms
 const RETRY_MS = 60_000;
 const CHARACTERS_MAX = 512 * 1024; // by default, nginx cuts a request off at 1 MiB
 
@@ -55,6 +56,7 @@ export class OpenRequest {
 
     // Only a receipt proves that the way to the broker passes lines on.
     this.#retryAt[index] = this.#usedAt + RETRY_MS;
+    const promptUntil = this.#usedAt + PROMPT_MS;
     const {onLines, onEnd} = listen(() => exchange);
     /** @type {Exchange} */
     const exchange = new Exchange(
@@ -62,6 +64,9 @@ export class OpenRequest {
       index,
       {...call, body: "\n", staysOpen: true, isBackground: true},
       {
+        onAccepted: () => {
+          if (now() > promptUntil) exchange.close();
+        },
         onLines: lines => {
           this.#retryAt[index] = 0;
           onLines(lines);

@@ -23,10 +23,15 @@ OPENING = """
     const addJobs = count => client.publishBatch(Array.from({length: count}, (_, body) => ({topic: "t/a", body})));
 
     /** Starts a relay to the broker, which notes what the client sends. It keeps no process alive. */
-    async function startRelay() {
+    async function startRelay({holdMs} = {}) {
       const relay = {sent: "", sockets: []};
       const server = net.createServer(socket => {
         const broker = net.connect(new URL(url).port, "127.0.0.1").unref().on("error", () => {});
+        socket.on("data", data => {
+          if (!holdMs || !data.includes("chunked")) return;
+          broker.cork();
+          setTimeout(() => broker.uncork(), holdMs);
+        });
         socket.unref().on("error", () => {}).on("data", data => (relay.sent += data)).pipe(broker).pipe(socket);
         relay.sockets.push(socket);
       });
@@ -66,6 +71,18 @@ def test_publishes_share_an_open_request(broker, node):
         deepEqual(errors, []);
         await new Promise(setImmediate);
         deepEqual(process.getActiveResourcesInfo().filter(name => /TCP|Timeout/.test(name)), []);
+    """
+    node(program, broker)
+
+
+@pytest.mark.ci
+def test_a_path_that_holds_lines_back_gets_whole_requests(broker, node):
+    # Broken if each publish waits for a proxy that, like HAProxy by default, delays the pieces of an open request.
+    program = """
+        const relay = await startRelay({holdMs: 200});
+        for (let count = 0; count < 30; count++) await Promise.all([relay.client.publish("t", "x"), sleep(20)]);
+        ok(relay.sent.includes("chunked"));
+        equal(relay.sent.match(/Content-Length/g).length, 30);
     """
     node(program, broker)
 
