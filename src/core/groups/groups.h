@@ -260,7 +260,7 @@ bool groups_is_informed_leader(const struct groups *gs);
 enum group_action_kind {
     GROUP_SEND,        /* send `text` to groups_on_frame() of the broker `to`, possibly this one */
     GROUP_GIVE,        /* deliver the message `mark` to `worker` */
-    GROUP_DEAD_LETTER, /* publish `mark` as a dead letter, then settle it as GROUP_DONE */
+    GROUP_DEAD_LETTER, /* publish `mark` as a dead letter, then settle it as GROUP_DEAD */
     GROUP_ENDED,       /* tell the waiting `worker` that the group has been deleted */
 };
 struct group_action {
@@ -309,7 +309,8 @@ bool group_worker_has_suspect(const struct group *g, uint64_t worker);
 
 /* The ways in which a lease can end. */
 enum group_end {
-    GROUP_DONE,   /* the work succeeded, or the dead letter was published */
+    GROUP_DONE,   /* the work succeeded, or the dead letter is on disk */
+    GROUP_DEAD,   /* the dead letter is on its way to the disk; see group_note_losses() */
     GROUP_FAILED, /* the attempt failed, and counts towards `attempts` */
     GROUP_LATER,  /* the worker cannot do the work now; does not count as an attempt */
     GROUP_BACK,   /* the worker never saw the message; it is free again at once */
@@ -413,9 +414,11 @@ bool group_write(struct group *g, const struct vector *seen, struct mono now, st
                  struct buf *body);
 /* Tells the group that the record from group_write() was published.  It need not be on disk yet. */
 void group_on_written(struct group *g, struct mono now);
-/* Call this before group_write().  `lost` is a number that changes whenever the disk has lost a
- * publish after it was accepted.  If that was a snapshot, the next deltas would overwrite results
- * that no other record holds, so the group writes a snapshot first. */
+/* Call this before group_is_write_due(), and before publishing a dead letter.  `lost` is a number
+ * that changes whenever the disk has lost a publish after it was accepted.  If that was a snapshot,
+ * the next deltas would overwrite results that no other record holds, so the group writes a
+ * snapshot first.  If it was a dead letter, no record may call its message done, so each GROUP_DEAD
+ * that is not on disk yet becomes a failure again. */
 void group_note_losses(struct group *g, uint64_t lost);
 /* Tells the group that the record from group_write() was refused because the disk is full.  The
  * leases of the settled messages end without a result, so that the dispatcher can hand the messages

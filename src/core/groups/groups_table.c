@@ -354,7 +354,7 @@ apply_snapshot(struct group *g, struct str body)
 static bool
 ends_done(const struct group_item *it)
 {
-    return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
+    return it->how.end == GROUP_DONE || it->how.end == GROUP_DEAD || it->how.end == GROUP_GONE;
 }
 
 /* The facts about a delta that are not in its body. */
@@ -867,6 +867,14 @@ group_note_losses(struct group *g, uint64_t lost)
     g->lost    = lost;
     g->is_new  = true;
     g->written = g->barrier = g->stored; /* all records that were under way have failed too */
+    LIST_EACH(in, &g->leases)
+    {
+        struct group_item *it = LIST_OF(in, struct group_item, lease);
+        if (it->is_ending && it->how.end == GROUP_DEAD) { /* leases_tick() asks for a new letter */
+            it->how.end = GROUP_REJECTED;
+            list_remove(&it->end);
+        }
+    }
 }
 
 void

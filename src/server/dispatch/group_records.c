@@ -56,6 +56,13 @@ dispatch_on_record(struct server *s, const struct record *r)
     dispatch_wake(s);
 }
 
+static bool
+is_write_due(const struct server *s, struct group *g)
+{
+    group_note_losses(g, server_own_publishes(s).lost);
+    return group_is_write_due(g, server_now(s));
+}
+
 /* Publishes the group's next record. *is_settlement tells whether the record lists newly settled
  * messages, or is a snapshot of all that is known. A settlement is published in the name of `c`, if
  * given, so that `c` gets the answer. */
@@ -67,7 +74,6 @@ write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bo
     buf_init(&headers, 0);
     buf_init(&body, 0);
     vector_init(&seen);
-    group_note_losses(g, server_own_publishes(s).lost);
     bool has_position = dispatch_position(s, g, &seen);
     *is_settlement    = group_write(g, has_position ? &seen : NULL, server_now(s), &headers, &body);
     /* A hook's snapshot only sums up its settlements, so it need not cost a sync.  Without a disk,
@@ -114,7 +120,7 @@ server_group_write(struct conn *c, struct group *g, uint64_t ref)
     enum err       e             = ERR_OK;
     dispatch_wake(s);
     while (e == ERR_OK && !is_settlement) {
-        if (!group_is_write_due(g, server_now(s)))
+        if (!is_write_due(s, g))
             return ERR_NOTFOUND;
         e = write_record(s, c, g, ref, &is_settlement);
     }
@@ -127,7 +133,7 @@ void
 dispatch_write_records(struct server *s, struct group *g)
 {
     bool is_settlement;
-    while (group_is_write_due(g, server_now(s)))
+    while (is_write_due(s, g))
         if (write_record(s, NULL, g, 0, &is_settlement) != ERR_OK)
             return; /* a later turn tries again */
 }

@@ -191,8 +191,8 @@ static void
 move_to_dead_letters(struct server *s, struct reader *r, struct granted_msg *w,
                      const struct entry *e)
 {
-    const struct group *g = groups_by_id(server_groups(s), r->group);
-    w->is_found           = true;
+    struct group *g = groups_by_id(server_groups(s), r->group);
+    w->is_found     = true;
     r->left--;
     if (!has_lease(g, r, w))
         return;
@@ -204,12 +204,13 @@ move_to_dead_letters(struct server *s, struct reader *r, struct granted_msg *w,
         settle_message(s, r, w->mark, GROUP_DONE);
         return;
     }
+    group_note_losses(g, server_own_publishes(s).lost);
     enum err err = dispatch_publish_dead_letter(s, group_name(g), group_generation(g), e,
                                                 group_failure_reason(g, w->mark), w->attempt);
     if (err == ERR_OK && !server_services(s)->has_batches)
         r->dead_number = w->dead_number = server_own_publishes(s).taken;
     else if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
-        settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
+        settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DEAD : GROUP_BACK);
 }
 
 static void

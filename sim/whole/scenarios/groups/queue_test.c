@@ -436,6 +436,39 @@ SCENARIO(a_final_failure_has_its_reason_in_the_dead_letter)
     finds_no_job(A);
 }
 
+/* The job would count as done although the disk has refused its dead letter. */
+SCENARIO(a_dead_letter_outlasts_a_failed_commit)
+{
+    start_cluster(1);
+    make_group("&attempts=1");
+    add_job("one");
+    struct request *take = takes(A, "one");
+    disk_set_failing(A, 100);
+    http_begin(A, result("fail", take), "");
+    world_run_for(200);
+    disk_set_failing(A, 0);
+    expect_within(30000, is_text(stored(A, "$dead/g/job/x"), "one"));
+    finds_no_job(A);
+}
+
+/* The same would happen if the letter has waited behind a commit that hangs. */
+SCENARIO(a_dead_letter_outlasts_a_hanging_disk)
+{
+    start_cluster(2);
+    make_group("&attempts=1");
+    add_job("one");
+    struct request *take = takes(A, "one");
+    disk_set_hanging(A, true);
+    http_begin(A, "POST /topics/other", "hangs");
+    world_run_for(500);
+    http_begin(A, result("fail", take), "");
+    world_run_for(11500);
+    disk_set_hanging(A, false);
+    world_run_for(30000);
+    if (!is_text(stored(B, "$dead/g/job/x"), "one"))
+        takes(B, "one");
+}
+
 /* A job that kills its worker would take the rest of its batch to the dead letters. */
 SCENARIO(the_last_attempt_after_a_lost_lease_comes_alone)
 {
