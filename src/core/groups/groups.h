@@ -439,8 +439,8 @@ const struct vector *group_start(const struct group *g, struct wall *since);
 /* Overwrites *front with the highest vector that covers only messages that are done. */
 void group_finished_front(const struct group *g, struct vector *front);
 /* Returns how many more messages the caller should pass to group_on_message() now.  Returns 0 if
- * this broker is not the dispatcher, the group does not exist, or GROUP_OPEN_MAX messages are
- * open. */
+ * this broker is not the informed dispatcher, the group does not exist, or GROUP_OPEN_MAX messages
+ * are open. */
 uint32_t group_wanted_count(const struct group *g);
 /* Adds a message from the log to the open messages, unless it is already done.  `lsn` is its
  * position in this broker's log and comes back in GROUP_GIVE; it may be 0.  `published` is the

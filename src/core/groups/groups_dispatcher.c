@@ -643,12 +643,13 @@ group_start(const struct group *g, struct wall *since)
 /* The dispatcher reads one message more than the members can take, so that it knows the age of the
  * oldest.  It also reads ahead by as many as workers hold, so that their next messages have come
  * from the disk when they ask.  Blocked messages do not count as ready, so reading goes on past
- * them, up to GROUP_OPEN_MAX. */
+ * them, up to GROUP_OPEN_MAX.  Until it is informed, it reads nothing: it would count an expired
+ * message as lost although the result is still on its way. */
 uint32_t
 group_wanted_count(const struct group *g)
 {
     uint64_t wanted = 1, ready = g->state[ITEM_READY].count;
-    if (!g->exists || !g->all->leads || g->open >= GROUP_OPEN_MAX)
+    if (!g->exists || !groups_is_informed_leader(g->all) || g->open >= GROUP_OPEN_MAX)
         return 0;
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
         wanted += g->counts[i].capacity > 0 ? (uint64_t)g->counts[i].capacity : 0;

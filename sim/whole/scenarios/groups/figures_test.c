@@ -124,6 +124,24 @@ SCENARIO(a_loss_is_announced_and_then_counted_once_without_any_worker)
     expect_text(query(A, "SELECT count(*) FROM log WHERE topic GLOB '$alarms/*/lost'"), "1");
 }
 
+/* After a partition, the old coordinator would count the expired jobs of the other side as lost,
+ * because their results arrive later than they do. */
+SCENARIO(jobs_that_were_done_behind_a_cut_are_not_lost)
+{
+    start_with_group(2, "30d", "");
+    net_isolate(1u << B);
+    expect_http(201, A, "POST /topics/job/x\nHearsay-Expire: 7s", "1");
+    for (int i = 0; i < 3; i++)
+        add_jobs("other", 1000);
+    settle_next(A, "done?");
+    world_run_for(14000);
+    net_heal_all();
+    net_narrow(A, B, 10000);
+    await_cluster();
+    expect_text(figures(B), "waiting=0 retrying=0 dead=0 removed=0");
+    expect_that(!is_alarm_on("lost"));
+}
+
 SCENARIO(jobs_that_were_read_ahead_are_not_lost_twice)
 {
     start_with_group(1, "1m", "");
