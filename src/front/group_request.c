@@ -168,6 +168,7 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
     const struct group *near = groups_find_similar(all, name);
     set_refusal(refusal, 404, "no_group",
                 "there is no such group: POST /groups/NAME?topic=FILTER makes it");
+    refusal->is_removed = groups_is_removed(all, name);
     if (near && group_request_may_read(c, near))
         snprintf(refusal->why, sizeof refusal->why, "there is no such group: did you mean %.*s?",
                  STR_ARG(group_name(near)));

@@ -73,6 +73,8 @@ struct group_refusal {
     uint16_t    status;   /* an HTTP status */
     const char *code;     /* for programs, such as "no_group" */
     char        why[512]; /* a sentence for users */
+    /* With "no_group": the group was removed, so a worker must not create it again. */
+    bool is_removed;
 };
 
 /* Clients may see the group of a hook, but not work for it. An administrator may remove it once the

@@ -241,6 +241,14 @@ groups_find(const struct groups *gs, struct str name)
     return g && str_eq(str_of(g->name), name) ? g : NULL;
 }
 
+bool
+groups_is_removed(const struct groups *gs, struct str name)
+{
+    const struct group           *g = groups_peek(gs, hash64(name));
+    const struct group_tombstone *p = groups_tombstone(gs, hash64(name));
+    return g ? !g->exists && g->rank > 0 : p && p->rank > 0;
+}
+
 struct group *
 groups_next(const struct groups *gs, size_t *at)
 {

@@ -115,6 +115,8 @@ uint64_t groups_ended_id(struct groups *gs, const struct record *r);
 
 /* Returns the group with this name, or NULL if none exists. */
 struct group *groups_find(const struct groups *gs, struct str name);
+/* Returns true if no group has this name, and this broker knows that one was removed. */
+bool groups_is_removed(const struct groups *gs, struct str name);
 /* Returns the group with this id, or NULL if none exists. */
 struct group *groups_find_by_id(const struct groups *gs, uint64_t id);
 /* Iterates over the existing groups, in no particular order.  Set *at to 0 before the first call;

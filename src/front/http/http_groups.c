@@ -40,9 +40,18 @@ reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w
     if (w->status == 403 && (!conn_is_viewer(c) || conn_is_anonymous(c))) {
         struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
         http_reply_problem_with(c, h, &denied, NULL);
-    } else {
-        http_reply_problem(c, h, w->status, w->code, w->why);
+        return ERR_OK;
     }
+    buf_reset(&h->text);
+    http_problem_text(c, &h->as, &h->text, &(struct http_problem){w->status, w->code, w->why},
+                      (struct mark){0});
+    if (w->is_removed) {
+        h->text.n -= strlen("}\n");
+        render(&h->text, STR(",\"removed\":true}\n"));
+    }
+    http_reply(
+        c, h,
+        &(struct http_said){.status = w->status, .type = HTTP_PROBLEM, .body = buf_str(&h->text)});
     return ERR_OK;
 }
 

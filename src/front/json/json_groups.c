@@ -125,6 +125,8 @@ render_refusal(struct buf *out, const struct group_refusal *w, struct str ref)
     render(out, STR("{\"type\":\"error\",\"code\":"));
     render_text(out, str_of(w->code));
     render_string(out, "error", str_of(w->why));
+    if (w->is_removed)
+        render(out, STR(",\"removed\":true"));
     render_end(out, ref);
 }
 

@@ -8,6 +8,7 @@ static const struct api_field problem[] = {
     {"code", "string", "the stable name of the error, such as bad_topic"},
     {"detail", "string", "what is wrong, and what to do"},
     {"id?", "string", "with outcome_unknown: the id that the message may have"},
+    {"removed?", "boolean", "with no_group: this broker knows that the group was removed"},
     {"option?", "string", "with bad_section: the option that is wrong"},
     {"missing?", "integer", "in a check of readiness: the messages still to be fetched"},
     {"error?", "string", "at /query: the detail, for clients of InfluxDB"},
