@@ -25,6 +25,7 @@ PROBE_S = 2  # the longest wait for /readyz
 READY_S = 1
 PAUSE_S_MIN, PAUSE_S_MAX = 0.05, 2
 UNFIT = (None, 502, 503, 504)  # results of a probe; any other status comes from a proxy that hides /readyz
+ANSWER_KEYS = {"messages", "group", "groups", "settled", "removed", "cancelled"}  # a proxy's own 200 has none of them
 
 
 def check_timeout(timeout: object, name: str = "timeout") -> None:
@@ -95,7 +96,7 @@ class Brokers:
 
     async def _ask_readiness(self, route: Route, query: str) -> int | None:
         try:
-            link = await route.connect(self.runtime, PROBE_S)
+            link = await route.connect(self.runtime, self.scope, PROBE_S)
             with closing(Exchange(link, self.scope).begin(route, Call("HEAD", f"/readyz{query}"))) as exchange:
                 return None if await exchange.read(PROBE_S) is None else 200
         except HearsayError as error:
@@ -147,6 +148,7 @@ class Attempts:
     def __init__(self, brokers: Brokers, timeout_s: float = math.inf, scope: Scope | None = None) -> None:
         self._brokers, self._scope = brokers, scope or brokers.scope
         self.index, self._login = brokers.index, ""
+        self._detour: int | None = None  # see try_elsewhere()
         self.has_reconnected = False  # behind one address, that may have been a change of brokers
         self.may_have_succeeded = False  # an attempt of call_once() was sent, and its answer is missing
         self.limit(timeout_s, monotonic() + timeout_s)
@@ -161,6 +163,10 @@ class Attempts:
         self.failures = self._refused_logins = 0
         self._tried: frozenset[int] = frozenset()
         self._proxy_error: HearsayError | None = None
+
+    @property
+    def next_index(self) -> int:
+        return self._brokers.index if self._detour is None else self._detour
 
     def _within(self, seconds: float) -> float:
         remaining_s = self.deadline - monotonic()
@@ -192,20 +198,23 @@ class Attempts:
             raise
         finally:
             exchange.close()
+        if exchange.answer.status != 204 and not (lines and lines[0].keys() & ANSWER_KEYS):
+            raise HearsayError("unavailable", "the answer is not from a broker")
         return lines[0] if lines else {}
 
     async def send(self, call: Call) -> Exchange:
         """Begins a request at the current broker. The caller closes the exchange."""
         brokers = self._brokers
         self._scope.check()
-        self.index = brokers.index
+        self.index = self.next_index
         route, pool = brokers.routes[self.index], brokers.pools[self.index]
         self._login = await brokers.login.fetch(self._scope, self._within(SILENCE_S)) or route.login
         if link := pool.take():
             return Exchange(link, self._scope, pool, was_idle=True).begin(route, call, self._login)
         # Once each broker has failed, the cause may be a slow network, so connections get more time.
         has_choice = self.failures < len(brokers.routes) > 1
-        link = await route.connect(brokers.runtime, self._within(2 * self.patience_s if has_choice else SILENCE_S))
+        timeout_s = self._within(2 * self.patience_s if has_choice else SILENCE_S)
+        link = await route.connect(brokers.runtime, self._scope, timeout_s)
         return Exchange(link, self._scope, pool).begin(route, call, self._login)
 
     async def read(self, exchange: Exchange, wait_s: float = 0, slack_s: float = 0) -> list[Line]:
@@ -257,12 +266,17 @@ class Attempts:
             brokers.index = (self.index + 1) % len(brokers.routes) if target is None else target
 
     async def try_elsewhere(self, lacking: set[int]) -> bool:
-        """Adds this broker to those that lack something. Moves to another ready one, or returns False."""
+        """Adds this broker to those that lack something, and turns to another ready one, or returns False.
+
+        The rest of the client stays, because a worker that finds itself at another broker creates its group there.
+        """
         lacking.add(self.index)
-        ready = await self._find_ready(self._brokers.others(self.index, lacking))
-        if ready is not None:
-            self._brokers.index = ready
-        return ready is not None
+        self._detour = await self._find_ready(self._brokers.others(self.index, lacking))
+        return self._detour is not None
+
+    def end_detour(self) -> None:
+        """Moves the whole client to the broker that try_elsewhere() has found."""
+        self._brokers.index, self._detour = self.next_index, None
 
     async def _find_ready(self, indexes: Iterable[int], accepts_unready: bool = False) -> int | None:
         probes = [self._brokers.probe(index) for index in indexes]
@@ -295,7 +309,7 @@ class Attempts:
     async def move_on(self, error: HearsayError) -> None:
         """Chooses the next broker, and pauses. Raises an error if the time is up."""
         brokers, count = self._brokers, len(self._brokers.routes)
-        self._tried |= {self.index}
+        self._tried, self._detour = self._tried | {self.index}, None
         self._proxy_error = error if is_from_proxy(error) else self._proxy_error
         if len(self._tried) == count:
             self._tried = frozenset()

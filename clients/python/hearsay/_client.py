@@ -108,14 +108,13 @@ class AsyncClient:
     async def drain(self, timeout: float | None = None) -> None:
         """Stops all workers and servers in order: they take no further job, and finish those that are running.
 
-        Their calls of work() and serve() then return. In a handler, drain() returns at once.
+        Their calls of work() and serve() then return, and later ones return at once. In a handler, drain() returns at once.
 
         timeout: seconds after which handlers are cancelled, and their jobs go back without costing an attempt
         """
         check_stop_timeout(timeout)
-        await asyncio.sleep(0)  # a task that was just created for a worker has to begin first
-        if session := self._sessions.get(asyncio.get_running_loop()):
-            await session.drain(timeout)
+        if not self._is_closed or asyncio.get_running_loop() in self._sessions:
+            await self._session().drain(timeout)
 
     async def aclose(self) -> None:
         """Closes the connections. Workers that still run are cancelled, so call drain() first."""
@@ -209,7 +208,7 @@ class AsyncClient:
         last: int | None = None,
         on_gap: Callable[[Gap], object] | None = None,
     ) -> AsyncGenerator[Message, None]:
-        """Yields stored messages, by default all of them, and then ends. The last one has a cursor for follow().
+        """Yields stored messages, by default all of them, and then ends. Without `until`, the last one has a cursor.
 
         cursor: begin after this cursor; overrides `since`
         since, until: a datetime, or this long ago; the range includes `since`, and excludes `until`
@@ -365,4 +364,6 @@ class AsyncClient:
         session = self._session()
         reply, limits = partial(session.requests.reply, handler), (concurrency, job_timeout, stop_timeout)
         name = group or group_of(filter)
-        await session.run_worker(Worker(session.brokers, name, reply, *limits, topic=filter, start="1m", lease="5s"))
+        worker = Worker(session.brokers, name, reply, *limits, topic=filter, start="1m", lease="5s")
+        worker.judge_timeout = session.requests.judge_timeout
+        await session.run_worker(worker)

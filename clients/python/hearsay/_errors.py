@@ -31,6 +31,10 @@ class HearsayError(Exception):
         return self.code == "unavailable" or self.status in (408, 429, 500, 502, 503, 504, 507)
 
 
+class GroupRemoved(HearsayError):
+    """The code no_group from a broker that knows of the removal. Brokers up to 0.5.0 do not say so."""
+
+
 class FinalFailure(Exception):
     """A handler raises this error if no retry will help. The job becomes a dead letter at once."""
 

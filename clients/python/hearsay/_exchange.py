@@ -3,7 +3,7 @@
 from time import monotonic
 from typing import NamedTuple
 
-from ._errors import HearsayError, closed_error
+from ._errors import GroupRemoved, HearsayError, closed_error
 from ._http import Answer
 from ._routes import Route
 from ._runtime import Link, Scope
@@ -117,5 +117,5 @@ class Exchange:
 def decode_refusal(problem: Line, status: int) -> HearsayError:
     match problem:
         case {"code": str(code), "detail": str(detail)}:
-            return HearsayError(code, detail, status)
+            return (GroupRemoved if problem.get("removed") else HearsayError)(code, detail, status)
     return HearsayError("http_error", f"status {status} from a proxy or another server", status)

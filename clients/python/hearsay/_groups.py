@@ -7,10 +7,10 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from ._brokers import Attempts, Brokers
-from ._errors import HearsayError
+from ._errors import GroupRemoved, HearsayError
 from ._exchange import Call
 from ._runtime import Scope
-from ._wire import Line
+from ._wire import Line, encode_form
 
 IDS_MAX = 1000  # of one take, and of one request that settles
 TAKE_WAIT_S = 2  # a stop awaits the take, because the jobs of an aborted one would be lost until their leases end
@@ -43,8 +43,8 @@ class Result(NamedTuple):
 class Taker:
     """Takes jobs from any broker that has the group.
 
-    The code no_group from the broker that had the group means that somebody has removed it, which ends the worker.
-    Right after a change of brokers, it may mean that the new broker is cut off or behind.
+    The removal of the group ends the worker. The code no_group means that if the broker says so, or has had the group.
+    Otherwise, right after a change of brokers, it may mean that the new broker is cut off or behind.
     """
 
     def __init__(self, brokers: Brokers, path: str, settings: str, is_hurried: bool) -> None:
@@ -64,6 +64,7 @@ class Taker:
 
     def _feel_at_home(self) -> None:
         self._home, self._attempts.has_reconnected = self._attempts.index, False
+        self._attempts.end_detour()
         self._attempts.reset()
 
     async def take(self, limit: int, is_stopping: Callable[[], bool]) -> list[Line]:
@@ -85,7 +86,7 @@ class Taker:
 
     async def _find_group(self, error: HearsayError) -> None:
         attempts = self._attempts
-        if attempts.index == self._home and not attempts.has_reconnected:
+        if isinstance(error, GroupRemoved) or (attempts.index == self._home and not attempts.has_reconnected):
             raise error
         if any(field.startswith("topic=") for field in self._settings.split("&")):
             await self.declare()
@@ -127,7 +128,10 @@ class Settler:
                 on_answers(answers)
                 leases = [lease for lease in leases if lease not in answers]
                 try:
-                    if error.code != "no_group":
+                    if error.code == "bad_parameter" and result.verb == "later":
+                        reason = f"ValueError: the delay of RetryLater is invalid: {error}"
+                        result = Result("fail", encode_form(reason=reason))
+                    elif error.code != "no_group":
                         await attempts.recover(error)
                     elif not await attempts.try_elsewhere(lacking):
                         raise
@@ -142,7 +146,7 @@ class Settler:
         self, attempts: Attempts, result: Result, leases: Sequence[str], answers: dict[str, str | None]
     ) -> None:
         """Fills `answers`, and raises an error unless all leases are decided."""
-        if self._older_until and self._older_until.get(self._brokers.index, 0) > monotonic():
+        if self._older_until and self._older_until.get(attempts.next_index, 0) > monotonic():
             return await self._send_by_token(attempts, result, leases, answers)
         try:
             codes = (await self._post(attempts, result, "leases=" + ",".join(leases))).get("results", [])

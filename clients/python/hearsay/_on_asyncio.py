@@ -3,11 +3,13 @@
 import asyncio
 import inspect
 import math
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
 from time import monotonic
 from typing import Any, cast
 
 from ._errors import connection_error
+from ._runtime import Scope
 
 UNREAD_BYTES_MAX = 256 * 1024
 
@@ -18,18 +20,22 @@ class OnAsyncio:
         self._tasks: set[asyncio.Task[None]] = set()  # the loop itself holds only weak references
         self._buffer = memoryview(bytearray(64 * 1024))  # asyncio would allocate 256 KiB for each read
 
-    async def connect(self, host: str, port: int, timeout_s: float) -> "LoopLink":
+    async def connect(self, host: str, port: int, scope: Scope, timeout_s: float) -> "LoopLink":
         # The option tries IPv4 and IPv6 side by side, but uvloop lacks it.
         options: dict[str, Any] = (
             {"happy_eyeballs_delay": 0.25} if isinstance(self._loop, asyncio.BaseEventLoop) else {}
         )
+        limit = asyncio.timeout(timeout_s)
         try:
-            async with asyncio.timeout(timeout_s):
+            async with limit:
+                scope.wakers[limit] = lambda: None if limit.expired() or self.is_gone() else limit.reschedule(0)
                 _, link = await self._loop.create_connection(
                     lambda: LoopLink(self._loop, self._buffer), host, port, **options
                 )
         except OSError as error:
             raise connection_error(error) from error
+        finally:
+            scope.wakers.pop(limit, None)
         return link
 
     def signal(self) -> "LoopSignal":
@@ -52,6 +58,20 @@ class OnAsyncio:
     async def call(self, function: Callable[..., object], *args: Any) -> Any:
         result = function(*args)
         return await result if inspect.isawaitable(result) else result
+
+    async def isolate(self, function: Callable[..., Awaitable[object]], *args: Any) -> None:
+        async def run() -> BaseException | None:
+            try:
+                await function(*args)
+                return None
+            except BaseException as error:  # a task that raised SystemExit would end the event loop
+                return error
+
+        task = self._loop.create_task(run(), name="hearsay job")
+        with suppress(asyncio.CancelledError):  # the task has got the cancellation, unless it was over already
+            await task
+        if (error := task.result()) is not None:
+            raise error
 
     async def call_aside(self, function: Callable[[], object]) -> Any:
         result = await asyncio.to_thread(function)

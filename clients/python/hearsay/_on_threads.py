@@ -14,12 +14,13 @@ import socket
 import sys
 import threading
 from collections import OrderedDict
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from time import monotonic
 from typing import Any, TypeVar
 
 from ._errors import Interrupted, connection_error
+from ._runtime import Scope
 
 T = TypeVar("T")
 
@@ -72,11 +73,30 @@ class OnThreads:
                     self._lock.acquire()
                 raise
 
-    async def connect(self, host: str, port: int, timeout_s: float) -> "SocketLink":
+    async def connect(self, host: str, port: int, scope: Scope, timeout_s: float) -> "SocketLink":
         try:
-            return SocketLink(self, self.block(socket.create_connection, (host, port), max(timeout_s, 0.001)))
+            *others, last = self.block(socket.getaddrinfo, host, port, 0, socket.SOCK_STREAM)
+            for address in others:
+                with suppress(OSError):
+                    return self._connect_to(address, scope, timeout_s)
+            return self._connect_to(last, scope, timeout_s)
         except OSError as error:
             raise connection_error(error) from error
+
+    def _connect_to(self, address: tuple[Any, ...], scope: Scope, timeout_s: float) -> "SocketLink":
+        scope.check()
+        link = SocketLink(self, new := socket.socket(*address[:3]))
+        try:
+            scope.wakers[link] = link.abort
+            new.settimeout(max(timeout_s, 0.001))
+            self.block(new.connect, address[4])
+            new.setblocking(False)
+            return link
+        except BaseException:
+            new.close()
+            raise
+        finally:
+            scope.wakers.pop(link, None)
 
     def signal(self) -> "ThreadSignal":
         return ThreadSignal(self)
@@ -133,6 +153,9 @@ class OnThreads:
             self._inside.add(thread)
             if os.getpid() != self._pid:
                 self._lock = threading.RLock()  # the function has forked, perhaps while another thread held the lock
+
+    async def isolate(self, function: Callable[..., Awaitable[object]], *args: Any) -> None:
+        await function(*args)
 
     async def call_aside(self, function: Callable[[], object]) -> Any:
         result = self.block(function)
@@ -216,14 +239,13 @@ class ThreadSignal:
 class SocketLink:
     """The socket never blocks, so that an answer can arrive while a large request is still leaving."""
 
-    def __init__(self, runtime: OnThreads, connected: socket.socket) -> None:
-        self._runtime, self._socket = runtime, connected
+    def __init__(self, runtime: OnThreads, new: socket.socket) -> None:
+        self._runtime, self._socket = runtime, new
         self._unsent: bytes | memoryview = b""
         self._is_waiting = False
         self._poll = select.poll() if hasattr(select, "poll") else None
         self._events = 0
-        connected.setblocking(False)
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        new.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def __del__(self) -> None:
         self._socket.close()

@@ -189,7 +189,8 @@ class Range:
         else:
             self._next = {"cursor": page["cursor"], "wait": 0}
         if messages and page.get("cursor"):
-            messages[-1].cursor = page["cursor"]
+            if not self._is_bounded or (asked["until"] is None and not self._next):  # a range has the log's end
+                messages[-1].cursor = page["cursor"]
             self._causality.note_read(object(), page["cursor"])
         items: list[Message | partial[Any]] = list(messages)
         for gap in reversed(gaps):

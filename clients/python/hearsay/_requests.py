@@ -16,10 +16,12 @@ from time import monotonic
 from ._brokers import PATIENCE_S, Brokers, check_timeout
 from ._causality import Causality
 from ._errors import FinalFailure, HearsayError, closed_error, describe, log
+from ._groups import Result
 from ._publisher import Publisher
 from ._reader import Follower
 from ._runtime import Signal
 from ._wire import Draft, Job, Message
+from ._worker import DONE
 
 
 @dataclass(slots=True)
@@ -122,10 +124,22 @@ class Requests:
         except Exception as error:
             if isinstance(error, HearsayError) and error.is_transient:
                 raise
-            with suppress(HearsayError):
-                await self._publisher.publish(Draft(topic, describe(error), meta=meta | {"error": "1"}, expire="1m"))
+            await self._reply_with_error(request, error)
             # Another attempt would repeat the handler's effects, only to be refused again.
             raise FinalFailure(describe(error)) from error
+
+    def judge_timeout(self, request: Job, error: TimeoutError) -> Result:
+        """A request that takes too long is answered like one whose handler has raised an error."""
+        self._brokers.runtime.spawn(self._reply_with_error(request, error))
+        return DONE
+
+    async def _reply_with_error(self, request: Job, error: Exception) -> None:
+        id = request.meta.get("correlation-data")
+        meta = ({"correlation-data": id} if id else {}) | {"error": "1"}
+        with suppress(HearsayError):
+            await self._publisher.publish(
+                Draft(request.meta["response-topic"], describe(error), meta=meta, expire="1m")
+            )
 
 
 def group_of(filter: str) -> str:

@@ -17,7 +17,7 @@ from urllib.request import getproxies
 
 from ._errors import HearsayError, connection_error
 from ._http import Answer
-from ._runtime import Link, Runtime
+from ._runtime import Link, Runtime, Scope
 
 PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
 
@@ -73,12 +73,16 @@ class Trust:
     """The certificate authorities. Loading them takes long, so only the first connection with TLS does it."""
 
     def __init__(self, given: ssl.SSLContext | None) -> None:
-        self._given = given
+        """Like httpx, this also accepts a path, and True for the default."""
+        self._given = given if isinstance(given, ssl.SSLContext) else None
         file, folder = os.environ.get("SSL_CERT_FILE", ""), os.environ.get("SSL_CERT_DIR", "")
-        self._path = given if isinstance(given, str) else file if os.path.isfile(file) else folder
+        self._path = file if os.path.isfile(file) else folder
+        if given and isinstance(given, (str, os.PathLike)):
+            self._path = os.fspath(given)
+            os.stat(self._path)
 
     def for_broker(self) -> ssl.SSLContext:
-        return self._given if self._given and not isinstance(self._given, str) else self.default
+        return self._given or self.default
 
     @functools.cached_property
     def default(self) -> ssl.SSLContext:
@@ -119,13 +123,20 @@ class Route:
             self.prefix = f"http://{host_field}{self.prefix}"
             self.fields += self._proxy_field
 
-    async def connect(self, runtime: Runtime, timeout_s: float) -> Link:
+    async def connect(self, runtime: Runtime, scope: Scope, timeout_s: float) -> Link:
         if proxy := self._proxy:
             host, port = proxy.hostname or "", proxy.port or PORTS[proxy.scheme]
         else:
             host, port = self._host, self._port
-        link = await runtime.connect(host, port, timeout_s)
         try:
+            link = await runtime.connect(host, port, scope, timeout_s)
+        except HearsayError as error:
+            scope.check()
+            if proxy:
+                raise HearsayError("unavailable", f"the proxy {host}:{port} is not reachable: {error}") from error
+            raise
+        try:
+            scope.wakers[plain:=link] = link.abort
             if proxy and proxy.scheme == "https":
                 link = await TlsLink(link, self._trust.default, host).shake_hands(timeout_s)
             if proxy and proxy.scheme.startswith("socks"):
@@ -137,6 +148,8 @@ class Route:
         except BaseException:
             link.close()
             raise
+        finally:
+            scope.wakers.pop(plain, None)
         return link
 
     async def _open_http_tunnel(self, link: Link, timeout_s: float) -> None:

@@ -55,8 +55,8 @@ class Task(Protocol):
 
 
 class Runtime(Protocol):
-    async def connect(self, host: str, port: int, timeout_s: float) -> Link:
-        """Opens a TCP connection."""
+    async def connect(self, host: str, port: int, scope: "Scope", timeout_s: float) -> Link:
+        """Opens a TCP connection. Closing the scope ends the wait for it."""
 
     def signal(self) -> Signal:
         """Returns a new signal."""
@@ -75,6 +75,9 @@ class Runtime(Protocol):
 
     async def call(self, function: Callable[..., object], *args: Any) -> Any:
         """Calls a function of the program, which may take long, and may use the client."""
+
+    async def isolate(self, function: Callable[..., Awaitable[object]], *args: Any) -> None:
+        """Runs a job so that its context variables and its cancellations do not affect the next job."""
 
     async def call_aside(self, function: Callable[[], object]) -> Any:
         """Is like call(), but also allows the function to block under asyncio."""

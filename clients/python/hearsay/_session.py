@@ -62,6 +62,7 @@ class Session:
             worker.announce_stop()
 
     async def drain(self, timeout: float | None) -> None:
+        self.announce_close()
         workers = list(self.workers)
         for worker in workers:
             worker.stop(timeout)
@@ -71,7 +72,6 @@ class Session:
 
     async def close(self, timeout: float | None) -> None:
         """Handlers can still use the client until they have ended."""
-        self.announce_close()
         try:
             await self.drain(timeout)
             await self.publisher.flush(FLUSH_S)

@@ -4,7 +4,7 @@ import base64
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
-from datetime import datetime, timedelta
+from datetime import datetime, timedelta, timezone
 from json.encoder import encode_basestring as encode_text  # type: ignore[attr-defined]
 from typing import Any, Literal, NamedTuple, Self, TypeAlias
 from urllib.parse import quote, urlencode
@@ -164,7 +164,9 @@ def encode_duration(duration: Duration | None) -> str | None:
 
 
 def encode_moment(moment: Moment | None) -> str | None:
-    return str(round(moment.timestamp() * 1000)) if isinstance(moment, datetime) else encode_duration(moment)
+    if isinstance(moment, datetime):
+        return moment.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return encode_duration(moment)
 
 
 def make_json_encoder(default: Callable[[Any], Any] | None = None) -> Callable[[object], str]:

@@ -15,6 +15,8 @@ cannot be interrupted at a time limit is *abandoned*: its job is settled, and a 
 import asyncio
 import math
 import operator
+import sys
+import traceback
 from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -62,6 +64,19 @@ def ends_program(error: BaseException, is_callers_thread: bool) -> bool:
         return True
     is_ordinary = isinstance(error, (Exception, asyncio.CancelledError, GeneratorExit, BaseExceptionGroup))
     return is_callers_thread and not is_ordinary and type(error).__module__ != "gevent.timeout"
+
+
+def comes_from_outside(error: BaseException) -> bool:
+    """Returns True if Ctrl-C, gevent or a signal handler has raised the error, so that the job is not to blame."""
+    if isinstance(error, KeyboardInterrupt) or type(error).__name__ == "GreenletExit":
+        return True
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    # Only a signal handler gets the frame that it has interrupted as an argument.
+    for interrupted, frame in zip(frames, frames[1:]):
+        for value in frame.f_locals.values():
+            if value is interrupted or (type(value) is tuple and any(item is interrupted for item in value)):
+                return True
+    return "gevent" in sys.modules  # it runs signal handlers in its own greenlet, and passes their errors on
 
 
 class Lease:
@@ -114,6 +129,7 @@ class Worker:
         self._limit_at = math.inf  # of the stop
         self.is_stopping = False
         self.error: BaseException | None = None  # run() raises it at the end
+        self.judge_timeout: Callable[[Job, TimeoutError], Result] = lambda _, error: fail_with(error)
 
     # ---- the life of the worker ----
 
@@ -238,7 +254,8 @@ class Worker:
         job = lease.job
         if not lease.verdict:
             log.error("job %s has failed in attempt %d: it has exceeded job_timeout", job.id, job.attempt)
-            lease.verdict = fail_with(TimeoutError(f"the job has run longer than its job_timeout of {self._job_s:g} s"))
+            error = TimeoutError(f"the job has run longer than its job_timeout of {self._job_s:g} s")
+            lease.verdict = self.judge_timeout(job, error)
         job.lease_lost = True
         if not lease.is_interrupted and lease.runner and lease.runner.cancel():
             lease.is_interrupted, lease.ends_at = True, monotonic() + CLEANUP_S
@@ -306,24 +323,17 @@ class Worker:
 
     async def _run_job(self, lease: Lease, is_callers_thread: bool) -> bool:
         """Returns False if the runner has to end, because it is replaced."""
-        job, result, is_spent = lease.job, DONE, False  # DONE may count even after the loss of the lease
+        result = DONE  # it may count even after the loss of the lease
         try:
-            await self._handler(job)
+            await self._runtime.isolate(self._handler, lease.job)
         except BaseException as error:
             if self._runtime.is_gone():
                 raise
-            is_spent = isinstance(error, asyncio.CancelledError) and not is_callers_thread
             result = await self._judge(lease, error, is_callers_thread)
         if lease.name not in self._leases:
             self._abandoned -= 1
             return False
         self._finish(lease, result)
-        # asyncio counts the cancellations of a task, which would confuse the timeouts of later handlers.
-        if is_spent or lease.is_interrupted:
-            self._runners.size -= 1
-            if self._waiting:
-                self._runners.wake()
-            return False
         return True
 
     async def _judge(self, lease: Lease, error: BaseException, is_callers_thread: bool) -> Result:
@@ -339,8 +349,7 @@ class Worker:
             if isinstance(error, SystemExit) and not self.is_stopping:
                 log.warning("the worker stops, because job %s has raised %s", job.id, describe_with_type(error))
             self._fail(error)
-            # In the caller's thread, the cause may be a signal rather than the job.
-            return GIVE_BACK if is_callers_thread or isinstance(error, KeyboardInterrupt) else result
+            return GIVE_BACK if comes_from_outside(error) else result
         if not isinstance(error, RetryLater) and not (self.is_stopping and isinstance(error, asyncio.CancelledError)):
             report = partial(log.error, "job %s has failed in attempt %d", job.id, job.attempt, exc_info=error)
             await self._runtime.call(report)  # a handler for logs may be slow

@@ -47,7 +47,8 @@ class Broker:
                 if not line.strip().isdigit():
                     log.seek(0)
                     reason = log.read()[-2000:].decode(errors="replace").strip() or "it has printed no port"
-                    raise RuntimeError(f"the broker has not started (it has to be newer than 0.5.0): {reason}")
+                    advice = "Check the arguments, and that the program is newer than 0.5.0"
+                    raise RuntimeError(f"the broker has not started: {reason}\n{advice}")
             except BaseException:
                 self.stop()
                 raise

@@ -230,6 +230,90 @@ def test_nothing_that_a_handler_raises_leaves_the_worker_idle(form, broker):
     assert wait_reasons(broker, len(raised)) == dict(zip(raised, wanted))
 
 
+@pytest.mark.parametrize("ending", ["sys.exit(7)", "signal.raise_signal(signal.SIGTERM)"])
+def test_an_exit_costs_an_attempt_unless_a_signal_has_caused_it(ending, broker):
+    # Broken if a job that ends its worker is tried for ever, or a deployment's signal costs an attempt.
+    add_jobs(broker, ending)
+    program = """
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
+        hearsay.Client(URL).work("g", lambda job: eval(job.text))
+    """
+    run(broker.url(), program, status=7)
+    if ending == "sys.exit(7)":
+        assert wait_reasons(broker, 1) == {ending: "SystemExit: 7"}
+    else:
+        assert [job["attempt"] for job in groups.take(broker)] == [1]
+
+
+def test_the_jobs_of_an_event_loop_do_not_affect_each_other(broker):
+    # Broken if a job sees the last one's context or cancellations, a bad delay keeps its lease, or a drain is forgotten.
+    add_jobs(broker, "junk", "last")
+    program = """
+        import contextvars
+        user, client = contextvars.ContextVar("user", default="nobody"), hearsay.AsyncClient(URL)
+        async def handle(job):
+            print(user.get(), asyncio.current_task().cancelling())
+            user.set(job.text)
+            if job.text == "last":
+                return await client.drain()
+            asyncio.current_task().cancel()
+            try:
+                await asyncio.sleep(60)
+            finally:
+                raise hearsay.RetryLater(job.text)
+        async def main():
+            await client.work("g", handle)
+            await client.work("g", handle)
+        asyncio.run(main())
+    """
+    assert run(broker.url(), program) == ["nobody 0"] * 2
+    assert "the delay of RetryLater is invalid" in wait_reasons(broker, 1)["junk"]
+
+
+def test_a_request_that_exceeds_job_timeout_fails_once(broker):
+    # Broken if the handler runs again, and the caller hears nothing.
+    program = """
+        client = hearsay.Client(URL)
+        def hang(request):
+            print("called")
+            time.sleep(600)
+        threading.Thread(target=lambda: client.serve("t", hang, job_timeout=0.1), daemon=True).start()
+        try:
+            client.request("t", "x", timeout=20)
+        except hearsay.HearsayError as error:
+            print(error.code, "job_timeout" in str(error))
+        client.close()
+    """
+    assert run(broker.url(), program) == ["called", "request_failed True"]
+
+
+def test_arguments_of_other_types(broker, tmp_path):
+    # Broken if a group cannot start at a datetime, or a wrong path for `tls` makes the client trust other authorities.
+    program = """
+        import datetime, pathlib
+        print(hearsay.Client(URL, tls=True).create_group("g", topic="t", start=datetime.datetime.now()).name)
+        try:
+            hearsay.Client(URL, tls=pathlib.Path(sys.argv[2]))
+        except OSError:
+            print("missing")
+    """
+    assert run(broker.url(), program, tmp_path / "none.pem") == ["g", "missing"]
+
+
+def test_close_ends_a_follower_that_is_connecting():
+    # Broken if a program that stops has to wait until the connection to a dead host times out.
+    program = """
+        import socket
+        full = socket.create_server(("127.0.0.1", 0), backlog=0)
+        filler = socket.create_connection(full.getsockname())
+        hearsay._brokers.SILENCE_S = 600
+        client = hearsay.Client("http://%s:%d" % full.getsockname())
+        threading.Timer(0.3, client.close).start()
+        print(list(client.follow("t")))
+    """
+    assert run("", program) == ["[]"]
+
+
 def test_a_worker_does_not_collect_stuck_threads_for_ever(broker):
     # Broken if each job that exceeds job_timeout leaves a thread behind, without any limit.
     groups.make(broker, attempts=1)
