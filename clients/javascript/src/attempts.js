@@ -10,6 +10,7 @@ import {now, Timer} from "./time.js";
 
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 2000;
+const ANSWER_KEYS = ["messages", "group", "groups", "settled", "removed", "cancelled"]; // a proxy's own 200 has none
 
 /** The attempts at one operation, which sends its call and calls recover() in turn until it succeeds. */
 export class Attempts {
@@ -70,7 +71,7 @@ export class Attempts {
   ask(call, signal = this.signal) {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason);
-      /** @type {unknown} */
+      /** @type {object | undefined} */
       let answer;
       const budgetMs = this.deadline - now();
       /** @param {(value: unknown) => void} settle @param {unknown} value */
@@ -85,7 +86,11 @@ export class Attempts {
       };
       const exchange = this.open(call, {
         onLines: lines => void (answer ??= lines[0]),
-        onEnd: error => (error ? end(reject, error) : end(resolve, answer)),
+        onEnd: error => {
+          if (exchange.status !== 204 && !ANSWER_KEYS.some(key => answer && key in answer))
+            error ??= new HearsayError("unavailable", "the answer is not from a broker");
+          end(error ? reject : resolve, error ?? answer);
+        },
       });
       const forget = onAbort(signal, () => giveUp(signal?.reason));
       const onTimeout = (/** @type {number} */ blockedMs) => {

@@ -14,6 +14,9 @@ export class HearsayError extends Error {
   }
 }
 
+/** The code no_group from a broker that knows of the removal. Brokers up to 0.5.0 do not say so. */
+export class GroupRemoved extends HearsayError {}
+
 export class FinalFailure extends Error {
   name = "FinalFailure";
 }
@@ -29,10 +32,10 @@ export class RetryLater extends Error {
   }
 }
 
-/** @param {{status: number, code: string, detail: string}} problem an error as the broker sends it */
-export function refusal({status, code, detail}) {
+/** @param {{status: number, code: string, detail: string, removed?: unknown}} problem an error as the broker sends it */
+export function refusal({status, code, detail, removed}) {
   const advice = status === 401 ? ". Check the client's options user and password, or token" : "";
-  return new HearsayError(code, detail + advice, {status});
+  return new (removed ? GroupRemoved : HearsayError)(code, detail + advice, {status});
 }
 
 /** Returns true if another broker or a later attempt may succeed. @param {HearsayError} error */

@@ -203,15 +203,15 @@ export class Exchange {
     this.#brokers.failing.delete(this.index);
   }
 
-  /** @param {{code?: unknown, detail?: any}} problem */
-  #refuse({code, detail}) {
+  /** @param {{code?: unknown, detail?: any, removed?: unknown}} problem */
+  #refuse({code, detail, removed}) {
     const {status} = this;
     if (typeof code !== "string") {
       const detail = `status ${status} from a proxy or another server; check that the URL is the broker's final address`;
       return this.#end(refusal({status, code: "http_error", detail}));
     }
     this.#noteBroker();
-    this.#end(refusal({status, code, detail}));
+    this.#end(refusal({status, code, detail, removed}));
   }
 
   /** @param {string} text @param {unknown} [cause] */

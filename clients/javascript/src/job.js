@@ -37,35 +37,51 @@ export class Lease {
     this.#reason = reason;
     this.#controller?.abort(reason);
   }
+
+  /** Returns true if a handler has thrown this error because of the signal. @param {any} error */
+  isCauseOf(error) {
+    try {
+      return error === this.signal.reason || error?.name === "AbortError";
+    } catch {
+      return false;
+    }
+  }
 }
 
-/** @implements {Omit<api.Job, "signal">} */
-export class Job extends Message {
-  #lease;
-  #stopping;
+const STATE = Symbol("state"); // unlike a private field, it can be read through a Proxy
 
-  /** An own property, so that a copy such as `{...job}` has the signal, too. @type {PropertyDescriptor & ThisType<Job>} */
-  static #signal = {
+/**
+ * Describes a property that is computed until the program assigns to it.
+ * @param {string} name @param {(state: {lease: Lease, stopping: Scope}) => unknown} read
+ * @returns {PropertyDescriptor & ThisType<any>}
+ */
+function describeComputed(name, read) {
+  return {
     enumerable: true,
     configurable: true,
     get() {
-      return this.#lease.signal;
+      return read(this[STATE]);
     },
     set(value) {
-      Object.defineProperty(this, "signal", {value, writable: true});
+      Object.defineProperty(this, name, {value, writable: true, enumerable: true});
     },
   };
+}
 
+const SIGNAL = describeComputed("signal", ({lease}) => lease.signal);
+
+/** @implements {Omit<api.Job, "signal">} */
+export class Job extends Message {
   /** @param {Lease} lease @param {Scope} stopping */
   constructor(lease, stopping) {
     super(lease.line);
-    this.#lease = lease;
-    this.#stopping = stopping;
     this.attempt = lease.line.attempt;
-    Object.defineProperty(this, "signal", Job.#signal);
-  }
-
-  get stopping() {
-    return this.#stopping.aborted;
+    Object.defineProperty(this, STATE, {value: {lease, stopping}});
+    Object.defineProperty(this, "signal", SIGNAL); // an own property, so that a copy such as `{...job}` has it, too
   }
 }
+
+Object.defineProperty(Job.prototype, "stopping", {
+  ...describeComputed("stopping", ({stopping}) => stopping.aborted),
+  enumerable: false,
+});

@@ -7,6 +7,7 @@
 /** @import {Publication} from "./queue.js" */
 /** @import {Signal} from "./scope.js" */
 import {Queue, waitsForCopies} from "./queue.js";
+import {checkSignal} from "./scope.js";
 import {now} from "./time.js";
 import {encodeDraft, randomId} from "./wire.js";
 
@@ -45,6 +46,7 @@ export class Publisher {
    * @param {(entries: {receipt: api.Receipt}[]) => void} resolve @param {(error: unknown) => void} reject
    */
   #add(drafts, signal, resolve, reject) {
+    checkSignal(signal);
     /** @type {Publication} */
     const publication = {
       entries: [],

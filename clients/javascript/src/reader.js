@@ -70,6 +70,7 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
   checkFilters(filter);
   const ask = (/** @type {object} */ parameters) =>
     new Attempts(brokers, signal, brokers.timeout).call(makeRead({filter, ...parameters}));
+  [since, until, last] = [since ?? undefined, until ?? undefined, last ?? undefined];
   const isRange = until !== undefined || last !== undefined;
   const start = cursor || since === undefined ? {cursor: cursor || "earliest"} : {since: encodeTime(since)};
   const range = {...start, until: encodeTime(until), last};
@@ -91,6 +92,8 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
           "unreadable",
           `${unreadable} of the messages are damaged or incomplete at this broker: read the range at another one`,
         );
+      // The cursor of a range is that of the log's end, so it would skip what the range has not yielded.
+      const lastCursor = until === undefined && !page.next ? page.cursor : undefined;
       for (let at = 0; at <= messages.length; at++) {
         // The page's cursor would skip the messages that follow a gap.
         for (const gap of gaps)
@@ -98,7 +101,7 @@ export async function* read(brokers, causes, filter, {cursor, since, until, last
         if (signal?.aborted) return;
         if (at === messages.length) break;
         causes.noteRead(range, page.cursor);
-        yield new Message(messages[at], at === messages.length - 1 ? page.cursor : undefined);
+        yield new Message(messages[at], at === messages.length - 1 ? lastCursor : undefined);
       }
       cursor = page.cursor;
       const isLast = !newestId || messages.length + gaps.length === 0 || messages.some(({id}) => id === newestId);

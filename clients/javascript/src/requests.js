@@ -98,7 +98,9 @@ export class Requests {
   /** @type {api.Client["serve"]} */
   async serve(filter, handler, {group = groupOf(filter), concurrency, jobTimeout, stopTimeout, signal} = {}) {
     const options = {topic: filter, start: "1m", lease: "5s", concurrency, jobTimeout, stopTimeout, signal};
-    await new Worker(this.#brokers, group, request => this.#reply(request, handler), options).run();
+    const worker = new Worker(this.#brokers, group, request => this.#reply(request, handler), options);
+    worker.answerTimeout = (request, error) => this.#replyWithError(request, error);
+    await worker.run();
   }
 
   /** @param {api.Job} request @param {(request: api.Job) => unknown} handler */
@@ -118,11 +120,18 @@ export class Requests {
     }
     await this.#publisher.publish({topic, body, meta, expire: "1m"}).catch(async error => {
       if (error.code === "unavailable") throw error;
-      const failure = {topic, body: describe(error), meta: {...meta, error: "1"}, expire: "1m"};
-      await this.#publisher.publish(failure).catch(cause => this.#brokers.report(cause));
+      await this.#replyWithError(request, error);
       // Another attempt would repeat the handler's effects, only to be refused again.
       throw new FinalFailure(describe(error));
     });
+  }
+
+  /** @param {Pick<api.Job, "meta">} request @param {unknown} error */
+  async #replyWithError({meta: {"response-topic": topic, "correlation-data": id}}, error) {
+    const meta = {...(id && {"correlation-data": id}), error: "1"};
+    await this.#publisher
+      .publish({topic, body: describe(error), meta, expire: "1m"})
+      .catch(cause => this.#brokers.report(cause));
   }
 }
 

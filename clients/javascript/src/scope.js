@@ -65,6 +65,12 @@ export function onAbort(signal, listener) {
   return () => void listeners.delete(listener);
 }
 
+/** @param {Signal} [signal] */
+export function checkSignal(signal) {
+  if (signal && !(signal instanceof Scope) && typeof signal.addEventListener !== "function")
+    throw new TypeError("the option signal is not an AbortSignal: pass controller.signal");
+}
+
 /** @param {AbortSignal} signal */
 function scopeOf(signal) {
   const scope = scopes.get(signal) ?? new Scope();

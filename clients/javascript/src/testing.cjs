@@ -34,7 +34,6 @@ async function startBroker(options = {}) {
 
   async function stop() {
     for (const handle of handles) if (!handle.destroyed) handle.ref();
-    child.stdin.end();
     child.kill();
     const timer = setTimeout(() => child.kill("SIGKILL"), STOP_MS);
     await ended;

@@ -32,7 +32,7 @@ export function openWebSocket(url, {path, body, headers}, receiver, fallBack) {
 
   function close() {
     handshake.stop();
-    socket.onopen = socket.onmessage = socket.onclose = null;
+    socket.onopen = socket.onmessage = socket.onclose = socket.onerror = null;
     socket.close();
   }
 
@@ -49,7 +49,8 @@ export function openWebSocket(url, {path, body, headers}, receiver, fallBack) {
   }
 
   const handshake = new Timer(giveUp).start(HANDSHAKE_MS);
-  socket.onclose = () => (hasHead ? receiver.onEnd() : giveUp());
+  // If a Content-Security-Policy forbids the WebSocket, Chromium reports only an error.
+  socket.onclose = socket.onerror = () => (hasHead ? receiver.onEnd() : giveUp());
   socket.onopen = () => {
     handshake.stop();
 

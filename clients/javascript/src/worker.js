@@ -7,7 +7,7 @@
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
 import {Attempts} from "./attempts.js";
-import {describe, describeWithType, FinalFailure, RetryLater} from "./errors.js";
+import {describe, describeWithType, FinalFailure, GroupRemoved, RetryLater} from "./errors.js";
 import {declareGroup, encodeGroup} from "./groups.js";
 import {Job, Lease} from "./job.js";
 import {Keeper} from "./keeper.js";
@@ -26,6 +26,8 @@ const GIVE_BACK = "later&delay=0s";
 const FOR_JOBS = "?for=jobs";
 
 export class Worker {
+  /** With this function, a job that exceeds its time counts as done. @type {((line: any, error: Error) => unknown) | undefined} */
+  answerTimeout;
   #brokers;
   #path;
   #handler;
@@ -103,9 +105,10 @@ export class Worker {
           this.#takeCutoff,
         );
       } catch (/** @type {any} */ error) {
+        if (error instanceof GroupRemoved) throw error;
         const lacksGroup = error?.code === "no_group";
         const canDeclare = lacksGroup && Boolean(this.#options.topic);
-        // The group has been removed. A worker that cannot declare it waits for the broker that had it, until then.
+        // A broker that had the group has removed it. A worker that cannot declare it waits for that broker's word.
         if (lacksGroup && index === known.index && (known.isCurrent || !canDeclare)) throw error;
         known.isCurrent = false;
         attempts.waitsForGroup = known.index >= 0;
@@ -158,7 +161,9 @@ export class Worker {
     const error = new Error(`the job has run for longer than its jobTimeout of ${this.#options.jobTimeout} ms`);
     error.name = "TimeoutError";
     lease.abort(error);
-    this.#settle(lease, this.#fail(lease, error));
+    const failure = this.#fail(lease, error);
+    this.#settle(lease, this.answerTimeout ? "done" : failure);
+    this.answerTimeout?.(lease.line, error);
   }
 
   /** Returns how to settle a job whose handler has thrown. @param {Lease} lease @param {unknown} cause */
@@ -170,7 +175,10 @@ export class Worker {
     } catch {
       // A revoked Proxy throws even when it is examined. It is an ordinary failure.
     }
-    return lease.isAborted ? GIVE_BACK : this.#fail(lease, cause);
+    if (!lease.isAborted) return this.#fail(lease, cause);
+    if (!lease.isCauseOf(cause))
+      this.#brokers.report(new Error(`job ${lease.line.id} has failed, and goes back`, {cause}));
+    return GIVE_BACK;
   }
 
   /** @param {Lease} lease @param {unknown} cause */

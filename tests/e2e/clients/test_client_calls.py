@@ -69,6 +69,8 @@ def test_a_finite_range(broker, connect):
         assert read_bodies(c, "t/#", last=2) == read_bodies(c, "t/#", cursor=receipts[2]["cursor"]) == bodies[3:]
         assert read_bodies(c, "none") == read_bodies(c, "t/#", until="1h") == []
         assert_refused([c.read("a/#/b")], "bad_filter")
+        # The cursor of a range with an end would skip the messages after that end.
+        assert c.read("t/#", last=2).value()[-1]["cursor"] and not c.read("t/#", until="0s").value()[-1].get("cursor")
 
 
 @pytest.mark.ci

@@ -4,11 +4,14 @@ import contextlib
 import http.server
 import socket
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from support import groups
-from support.cluster import free_ports, wait_for
+from support.cluster import BIN, free_ports, wait_for
+from support.mixed_cluster import RELEASE_0_5
+from support.releases import build
 from support.remote_clients import FORMS, assert_refused, finish, stored
 
 
@@ -133,6 +136,49 @@ def test_removing_a_group_ends_its_workers(cluster, connect):
         assert brokers[0].http("DELETE", f"/groups/{form}").status == 200
     assert_refused(workers, "no_group")
     assert all(broker.http("GET", "/groups").json()["groups"] == [] for broker in brokers)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("release", ["today", "0.5.0"])
+def test_a_busy_worker_does_not_revive_a_removed_group(release, cluster, connect):
+    # Broken if the refusal of a result moves the client to another broker, where its next take creates the group.
+    brokers = cluster.make(2, program=BIN if release == "today" else build(RELEASE_0_5))
+    cluster.wait_linked()
+    brokers[0].publish("t", "job")
+
+    def remove(form):
+        assert brokers[0].http("DELETE", f"/groups/{form}").status == 200
+        wait_for(lambda: brokers[1].http("GET", f"/groups/{form}").status == 404, 30, "the removal")
+
+    clients = connect(*brokers)
+    workers = [c.work(c.form, lambda _, c=c: remove(c.form), topic="t", start="earliest") for c in clients]
+    assert_refused(workers, "no_group")
+
+
+@pytest.mark.long
+def test_a_worker_learns_of_a_removal_after_its_broker_is_lost(cluster, connect):
+    # Broken if a worker takes the removal for a broker's ignorance, creates the group again, and repeats its jobs.
+    first, second = cluster.make(2)
+    cluster.wait_linked()
+    workers, worked = start_workers(connect(first, second), topic="t", start="earliest")
+    first.publish("t", "job")
+    wait_worked(worked, b"job")
+    first.pause()
+    with ThreadPoolExecutor(len(FORMS)) as pool:
+        assert set(pool.map(lambda form: second.http("DELETE", f"/groups/{form}").status, FORMS)) == {200}
+    first.kill()
+    assert_refused(workers, "no_group")
+    assert second.http("GET", "/groups/never").json().get("removed") is None
+
+
+@pytest.mark.ci
+def test_a_proxy_that_answers_with_200(cluster, connect, proxy):
+    # Broken if a maintenance page counts as a broker's answer, so that a call succeeds without an effect.
+    [broker], wrong = cluster.make(1), f"{proxy.url}/200"
+    finish(c.publish("t", "job", retain=True) for c in connect(broker))
+    assert all(value["body"] == b"job" for value in finish(c.retained("t") for c in connect(wrong, broker)))
+    _, worked = start_workers(connect(wrong, broker), topic="t", start="earliest")
+    wait_worked(worked, b"job")
 
 
 @pytest.mark.ci

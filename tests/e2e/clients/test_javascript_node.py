@@ -88,6 +88,51 @@ def test_a_path_that_holds_lines_back_gets_whole_requests(broker, node):
 
 
 @pytest.mark.ci
+def test_a_publish_with_a_wrong_signal_stores_nothing(broker, node):
+    # Broken if a message that was refused stays in the queue, or a null counts as a bound of a range.
+    program = """
+        await rejects(client.publish("t", "refused", {signal: stop}), TypeError);
+        await client.publish("t", "stored");
+        const texts = [];
+        for await (const {text} of client.read("t", {since: null, until: null})) texts.push(text);
+        deepEqual(texts, ["stored"]);
+    """
+    node(program, broker)
+
+
+@pytest.mark.ci
+def test_a_request_that_exceeds_its_time_fails_once(broker, node):
+    # Broken if the handler runs again, and the caller hears nothing.
+    program = """
+        let calls = 0;
+        const serving = client.serve("t", () => new Promise(() => calls++), {jobTimeout: 100, signal});
+        await rejects(client.request("t", "x", {timeout: 20_000}), {code: "request_failed", message: /jobTimeout/});
+        stop.abort();
+        await serving;
+        equal(calls, 1);
+    """
+    node(program, broker)
+
+
+@pytest.mark.ci
+def test_a_job_is_an_ordinary_object_whose_errors_are_reported(broker, node):
+    # Broken if a framework's Proxy cannot read a job, or a drain hides an error that its signal has not caused.
+    program = """
+        await addJobs(1);
+        const handle = job => {
+          const proxy = new Proxy(job, {});
+          stop.abort();
+          ok(proxy.signal.aborted && proxy.stopping);
+          job.stopping = "mine";
+          throw new Error(job.stopping);
+        };
+        await client.work("g", handle, {topic: "t/#", start: "earliest", signal});
+        deepEqual(errors.map(error => error.cause.message), ["mine"]);
+    """
+    node(program, broker)
+
+
+@pytest.mark.ci
 def test_the_queue_keeps_its_order_while_connections_break(broker, node):
     # Broken if a lost connection or another caller's abort loses, repeats or reorders a message, or swaps two receipts.
     program = """

@@ -171,3 +171,18 @@ def test_a_slow_page_resumes_from_its_cursor(open_page):
     for number in range(12):
         broker.publish("t", str(number).ljust(500_000))
     assert wait_for(lambda: lines["seen"], 60, "all messages") == [",".join(map(str, range(12)))]
+
+
+@pytest.mark.long
+def test_a_page_that_may_not_open_websockets(open_page):
+    # Broken if the client waits for the handshake's timeout, although the browser has refused the WebSocket at once.
+    script = """
+        document.head.innerHTML += `<meta http-equiv="Content-Security-Policy" content="connect-src http:">`;
+        const {close} = WebSocket.prototype;
+        WebSocket.prototype.close = function () { console.log(`closed: ${window.event?.type}`); close.call(this); };
+        for await (const {text} of client.follow("t", {cursor: "earliest"})) console.log(`seen: ${text}`);
+    """
+    broker, lines = open_page(script)
+    broker.publish("t", "hello")
+    assert wait_for(lambda: lines["seen"], 60, "the message") == ["hello"]
+    assert lines["closed"] == ["error"]
