@@ -526,9 +526,8 @@ returns_the_code_of_a_refusal(void **state)
     (void)state;
     /* Broken: a program would have to search the text, or would act on an earlier failure's code.
      */
-    const char *const      answer[] = {"404 {\"code\":\"no_group\",\"detail\":\"x\"}",
-                                       "502 from a proxy", "400 {\"code\":\"a\\nb\",\"detail\":\"x\"}",
-                                       DISK_FULL};
+    const char *const      answer[] = {"404 {\"code\":\"no_group\",\"detail\":\"x\"}", "502 proxy",
+                                       "400 {\"code\":\"a\\nb\",\"detail\":\"x\"}", DISK_FULL};
     struct paper           a;
     struct hearsay_receipt r;
     struct hearsay_message m;

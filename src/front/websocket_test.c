@@ -78,11 +78,14 @@ text_messages_become_lines_however_they_are_cut(void **state)
     f->w = websocket_new_for_lines();
     for (size_t cut = 0; cut <= all.n; cut++) {
         buf_reset(&f->payload);
-        assert_int_equal(websocket_receive(f->w, str_cut(all, 0, cut), &f->payload, &f->out), ERR_OK);
-        assert_int_equal(websocket_receive(f->w, str_cut(all, cut, all.n), &f->payload, &f->out), ERR_OK);
+        assert_int_equal(websocket_receive(f->w, str_cut(all, 0, cut), &f->payload, &f->out),
+                         ERR_OK);
+        assert_int_equal(websocket_receive(f->w, str_cut(all, cut, all.n), &f->payload, &f->out),
+                         ERR_OK);
         assert_bytes(&f->payload, STR("abc\nd\n"));
     }
-    assert_int_equal(websocket_receive(f->w, STR("\x82\x81" MASK "e"), &f->payload, &f->out), ERR_REFUSED);
+    assert_int_equal(websocket_receive(f->w, STR("\x82\x81" MASK "e"), &f->payload, &f->out),
+                     ERR_REFUSED);
     assert_bytes(&f->payload, STR("abc\nd\n"));
 }
 

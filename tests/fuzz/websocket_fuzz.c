@@ -39,12 +39,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     if (n < 2)
         return 0;
-    struct str   in    = {data + 1, n - 1};
-    bool carries_lines = data[0] & 0x80;
-    struct taken whole = take(in, in.n, carries_lines), parts = take(in, 1 + data[0] % 16, carries_lines);
+    struct str   in            = {data + 1, n - 1};
+    bool         carries_lines = data[0] & 0x80;
+    struct taken whole         = take(in, in.n, carries_lines),
+                 parts         = take(in, 1 + data[0] % 16, carries_lines);
     /* Text that is not UTF-8 ends the stream at the start of the piece that has the wrong byte. */
     CHECK(carries_lines && whole.end != ERR_OK
-              ? str_starts(buf_str(&parts.payload), buf_str(&whole.payload)) || str_starts(buf_str(&whole.payload), buf_str(&parts.payload))
+              ? str_starts(buf_str(&parts.payload), buf_str(&whole.payload)) ||
+                    str_starts(buf_str(&whole.payload), buf_str(&parts.payload))
               : str_eq(buf_str(&whole.payload), buf_str(&parts.payload)));
     CHECK(whole.end != ERR_OK || parts.end != ERR_OK ||
           str_eq(buf_str(&whole.out), buf_str(&parts.out)));

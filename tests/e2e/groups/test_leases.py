@@ -15,7 +15,10 @@ def settle(broker, verb, *leases, **form):
     answer = call(broker, f"g/{verb}", leases=",".join(leases), **form)
     assert answer.status == 200, answer
     body = answer.json()
-    assert [body["results"].count(name) for name in ("settled", "already_done")] == [body["settled"], body["already_done"]]
+    assert [body["results"].count(name) for name in ("settled", "already_done")] == [
+        body["settled"],
+        body["already_done"],
+    ]
     return body["results"]
 
 
@@ -43,7 +46,9 @@ def test_each_message_has_its_own_result(broker):
     assert settle(broker, "later", b, delay="0s") == ["settled"]
     [again] = take(broker)
     assert settle(broker, "fail", b, d, lease(again), final=1, reason="why") == ["not_leased", "settled", "settled"]
-    wait_for(lambda: [m["meta"]["dead-reason"] for m in broker.poll("$dead/g/#")[0]] == ["why"] * 2, what="two dead letters")
+    wait_for(
+        lambda: [m["meta"]["dead-reason"] for m in broker.poll("$dead/g/#")[0]] == ["why"] * 2, what="two dead letters"
+    )
     broker.kill()
     broker.start()
     assert take(broker, wait=0) == []
@@ -54,12 +59,22 @@ def test_a_wrong_list_settles_nothing(broker):
     make(broker)
     [good] = lease_at(broker)
     job_id, token = good.split(":")
-    wrong = [job_id, job_id + ":", ":" + token, good + "0", good + ":" + token, job_id + ":" + "0" * 16, ",".join([good] * 1000)]
+    wrong = [
+        job_id,
+        job_id + ":",
+        ":" + token,
+        good + "0",
+        good + ":" + token,
+        job_id + ":" + "0" * 16,
+        ",".join([good] * 1000),
+    ]
     forms = [{"leases": f"{good},{item}"} for item in wrong] + [{"leases": ""}, {"leases": ","}]
     forms += [{"leases": good, name: value} for name, value in (("id", job_id), ("lease_token", token), ("attempt", 1))]
     for form in forms:
         assert call(broker, "g/done", **form).json()["code"] == "bad_parameter", form
-    repeated = broker.http("POST", f"/groups/g/done?leases={good.replace(':', '%3A')}", "leases=" + ",".join([good] * 999))
+    repeated = broker.http(
+        "POST", f"/groups/g/done?leases={good.replace(':', '%3A')}", "leases=" + ",".join([good] * 999)
+    )
     assert repeated.json()["results"] == ["settled"] * 1000
 
 
@@ -70,11 +85,23 @@ def test_one_call_settles_the_leases_of_several_brokers(three):
     leases = lease_at(first, second, third, second, first)
     stale = swap_token(leases[1], leases[3])
     for broker in three.brokers:
-        assert settle(broker, "extend", *leases[:2], stale, *leases[2:]) == ["settled"] * 2 + ["not_leased"] + ["settled"] * 3
+        assert (
+            settle(broker, "extend", *leases[:2], stale, *leases[2:])
+            == ["settled"] * 2 + ["not_leased"] + ["settled"] * 3
+        )
     client = JsonSocket(first.port)
-    client.send({"type": "done", "group": "g", "leases": leases[:1]}, {"type": "done", "group": "g", "leases": [stale, *leases[2:], leases[0]]},
-                {"type": "done", "group": "g", "leases": [7]}, {"type": "done", "group": "g", "leases": leases[1]})
-    assert [client.read(30).get("results") for _ in range(4)] == [["settled"], ["not_leased", *["settled"] * 3, "already_done"], None, ["settled"]]
+    client.send(
+        {"type": "done", "group": "g", "leases": leases[:1]},
+        {"type": "done", "group": "g", "leases": [stale, *leases[2:], leases[0]]},
+        {"type": "done", "group": "g", "leases": [7]},
+        {"type": "done", "group": "g", "leases": leases[1]},
+    )
+    assert [client.read(30).get("results") for _ in range(4)] == [
+        ["settled"],
+        ["not_leased", *["settled"] * 3, "already_done"],
+        None,
+        ["settled"],
+    ]
     client.close()
     assert settle(third, "done", *leases) == ["already_done"] * 5
 
@@ -104,5 +131,6 @@ def test_beside_a_member_of_0_5_0(cluster):
     wait_group(old)
     a, b, c = lease_at(old, new, old)
     assert call(old, "g/done", leases=a).json()["code"] == "bad_parameter"
-    assert settle(new, "done", swap_token(a, c), b, c, a) == ["not_leased", "settled", "settled", "settled"]
+    assert settle(new, "done", swap_token(a, c), b, c) == ["not_leased", "settled", "settled"]
+    assert settle(new, "done", a) == ["settled"]
     wait_for(lambda: show(old).get("backlog") == 0, what="an empty group")

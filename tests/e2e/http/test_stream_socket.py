@@ -28,7 +28,9 @@ def test_the_lines_are_those_of_ndjson(broker):
     # Broken if readers with different framings got each other's cached output, or if a cursor did not resume.
     broker.publish("t", "old")
     target = "/topics/t?cursor=earliest"
-    with StreamSocket(broker).get(target) as one, StreamSocket(broker).get(target) as two, Stream(broker, target, "application/x-ndjson") as plain:
+    with StreamSocket(broker).get(target) as one, StreamSocket(broker).get(target) as two, Stream(
+        broker, target, "application/x-ndjson"
+    ) as plain:
         assert one.headers["sec-websocket-protocol"] == "hearsay.v1"
         for body in "é" * 100, "x" * 70000, b"\xff":
             broker.publish("t", body)
@@ -90,10 +92,20 @@ def test_the_opening_may_be_cut_anywhere(broker):
 def test_refusals_are_frames(broker):
     # Broken if a refusal came as HTTP inside the WebSocket, or if a route without a stream could be reached.
     refused = {
-        "/topics/a%23b": (400, "bad_filter"), "/topics/t?cursor=x": (400, "bad_cursor"), "/topics/t?until=1h": (400, "bad_parameter"),
-        "/topics": (400, "bad_parameter"), "/retained/t": (400, "bad_parameter"), "/users": (404, "not_found"), "/stream": (404, "not_found"),
-        "/latest/t": (404, "not_found"), "topics/t": (400, "bad_request"), "/topics/a b": (400, "bad_request"), "/topics/é": (400, "bad_request"),
-        "/retained/" + "a" * 20000 + "?watch=1": (400, "bad_request"), "/topics/t?cursor=" + "A" * 280_000: (414, "head_too_large"), 7: (400, "bad_request"),
+        "/topics/a%23b": (400, "bad_filter"),
+        "/topics/t?cursor=x": (400, "bad_cursor"),
+        "/topics/t?until=1h": (400, "bad_parameter"),
+        "/topics": (400, "bad_parameter"),
+        "/retained/t": (400, "bad_parameter"),
+        "/users": (404, "not_found"),
+        "/stream": (404, "not_found"),
+        "/latest/t": (404, "not_found"),
+        "topics/t": (400, "bad_request"),
+        "/topics/a b": (400, "bad_request"),
+        "/topics/é": (400, "bad_request"),
+        "/retained/" + "a" * 20000 + "?watch=1": (400, "bad_request"),
+        "/topics/t?cursor=" + "A" * 280_000: (414, "head_too_large"),
+        7: (400, "bad_request"),
     }
     for target, refusal in refused.items():
         with StreamSocket(broker).get(target) as client:
@@ -107,8 +119,17 @@ def test_refusals_are_frames(broker):
         assert client.refusal() == (400, "bad_request")
 
 
-@pytest.mark.parametrize("bad, code", [(frame(b"{}", BINARY), 1003), (frame(b"\xff"), 1007), (b"\x81\x02{}", 1002), (frame(b"{}", 0x80), 1002), (frame(b"{}", TEXT | 0x40), 1002)],
-                         ids=["binary", "not UTF-8", "unmasked", "continuation", "reserved bit"])
+@pytest.mark.parametrize(
+    "bad, code",
+    [
+        (frame(b"{}", BINARY), 1003),
+        (frame(b"\xff"), 1007),
+        (b"\x81\x02{}", 1002),
+        (frame(b"{}", 0x80), 1002),
+        (frame(b"{}", TEXT | 0x40), 1002),
+    ],
+    ids=["binary", "not UTF-8", "unmasked", "continuation", "reserved bit"],
+)
 def test_a_bad_frame_closes_it(broker, bad, code):
     # Broken if a violation of RFC 6455 were overlooked, or not shown to the operator.
     with StreamSocket(broker, early=bad) as client:
@@ -119,12 +140,20 @@ def test_a_bad_frame_closes_it(broker, bad, code):
 def test_the_handshake_follows_the_rules_of_http(cluster):
     # Broken if a foreign page could read, if TLS could be evaded, or if /stream were lost to MQTT clients.
     cert, key = make_cert(cluster.folder, "one")
-    [broker] = cluster.make(1, args=["--cors", "https://page.example", "--tls-cert", cert, "--tls-key", key, "--tls-required"])
+    [broker] = cluster.make(
+        1, args=["--cors", "https://page.example", "--tls-cert", cert, "--tls-key", key, "--tls-required"]
+    )
     trust = ssl.create_default_context(cafile=cert)
     with StreamSocket(broker) as client:
         assert client.status == 400 and b"tls_required" in client.body
-    for headers, status in [({"Origin": "https://evil.example"}, 403), ({"Origin": "null"}, 403), ({"Upgrade": "h2c"}, 426),
-                            ({"Sec-WebSocket-Version": "8"}, 426), ({"Sec-WebSocket-Protocol": "other"}, 400), ({"Sec-WebSocket-Key": "x"}, 400)]:
+    for headers, status in [
+        ({"Origin": "https://evil.example"}, 403),
+        ({"Origin": "null"}, 403),
+        ({"Upgrade": "h2c"}, 426),
+        ({"Sec-WebSocket-Version": "8"}, 426),
+        ({"Sec-WebSocket-Protocol": "other"}, 400),
+        ({"Sec-WebSocket-Key": "x"}, 400),
+    ]:
         with StreamSocket(broker, headers, tls=trust) as client:
             assert client.status == status, headers
     with StreamSocket(broker, {"Sec-WebSocket-Protocol": "mqtt"}, tls=trust) as client:
@@ -144,7 +173,11 @@ def test_logins(cluster):
     ask(broker, "POST", "/topics/t", "after")
     with StreamSocket(broker, early=opening("/topics/t?cursor=" + cursor.text(), ("slow", "word"))) as client:
         assert bodies(client, 1) == ["after"]
-    for login, target, refusal in [(None, "t", (401, "login_required")), (("slow", "word"), "u", (403, "forbidden")), (("slow", "wrong"), "t", (401, "login_refused"))]:
+    for login, target, refusal in [
+        (None, "t", (401, "login_required")),
+        (("slow", "word"), "u", (403, "forbidden")),
+        (("slow", "wrong"), "t", (401, "login_refused")),
+    ]:
         with StreamSocket(broker).get("/topics/" + target, login) as client:
             assert client.refusal() == refusal
     assert b"login_refused" in ask(broker, "GET", "/refusals").body
@@ -152,7 +185,9 @@ def test_logins(cluster):
         assert client.refusal() == (431, "head_too_large")
     with StreamSocket(broker, authorization(ADMIN_LOGIN)).get("/topics/t") as client:
         assert "cursor" in client.row()
-    with StreamSocket(broker, authorization(ADMIN_LOGIN) | {"Origin": "https://page.example"}).get("/topics/t") as client:
+    with StreamSocket(broker, authorization(ADMIN_LOGIN) | {"Origin": "https://page.example"}).get(
+        "/topics/t"
+    ) as client:
         assert client.refusal() == (401, "login_required")
 
 

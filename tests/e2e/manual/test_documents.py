@@ -31,7 +31,7 @@ CLEAR = (
     "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks", "MQTT clients are disconnected: after",
     "the records could not be compared with the linked brokers",
     "stopping with ... that no other member has confirmed", "... changes the key_hash of all messages",
-    "the member ... is cut off from this broker",
+    "the member ... is cut off from this broker", "no thread can watch standard input", "the temporary folder ... cannot be",
     "store: ... has become read-only", "store: ... was removed or replaced",
     "store: another program is writing", "store: ...-wal holds", "member ... refused",
     "an operator has removed this broker", "... was forgotten as a former address", "the data folder is named",
