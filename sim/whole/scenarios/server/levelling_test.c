@@ -130,13 +130,14 @@ counted_free(void *p)
 
 struct usage {
     int64_t rows, file_bytes, blocks, heap_bytes;
+    int64_t page_bytes; /* file_bytes, and the room that is left in their pages */
 };
 
 /* Returns the average of the brokers. */
 static struct usage
 measure_usage(void)
 {
-    int64_t rows = 0, pages = 0;
+    int64_t rows = 0, pages = 0, used_bytes = 0;
     for (uint32_t i = 0; i < BROKERS; i++) {
         const char *counts = query(i, "SELECT '+ (SELECT count(*) FROM ' || name || ')'"
                                       " FROM sqlite_schema WHERE type = 'table'");
@@ -144,9 +145,10 @@ measure_usage(void)
         pages += strtol(query(i, "SELECT page_count - freelist_count"
                                  " FROM pragma_page_count, pragma_freelist_count"),
                         NULL, 10);
+        used_bytes += strtol(query(i, "SELECT sum(pgsize - unused) FROM dbstat"), NULL, 10);
     }
-    return (struct usage){rows / BROKERS, pages * PAGE_BYTES / BROKERS,
-                          (int64_t)blocks.count / BROKERS, heap_bytes / BROKERS};
+    return (struct usage){rows / BROKERS, used_bytes / BROKERS, (int64_t)blocks.count / BROKERS,
+                          heap_bytes / BROKERS, pages * PAGE_BYTES / BROKERS};
 }
 
 static void
@@ -200,7 +202,10 @@ expect_level(void (*cycle)(unsigned number), uint64_t pause_minutes, struct usag
                     (long long)last.heap_bytes, (long long)cpu_us[epoch]);
     }
     expect_growth("rows", last.rows - warm.rows, tombstone.rows, 20);
-    expect_growth("bytes on disk", last.file_bytes - warm.file_bytes, tombstone.file_bytes, 16384);
+    expect_growth("bytes in use", last.file_bytes - warm.file_bytes, tombstone.file_bytes, 8192);
+    /* Deletions between the tombstones leave SQLite's pages partly empty. */
+    expect_growth("bytes of pages", last.page_bytes - warm.page_bytes, tombstone.file_bytes * 3 / 2,
+                  16384);
     expect_growth("blocks of memory", last.blocks - warm.blocks, tombstone.blocks, 50);
     expect_growth("bytes of memory", last.heap_bytes - warm.heap_bytes, tombstone.heap_bytes,
                   16384);
@@ -243,7 +248,7 @@ clear_topic(unsigned n)
 SCENARIO(a_cleared_topic_leaves_only_its_tombstone)
 {
     start_brokers();
-    expect_level(clear_topic, 1, (struct usage){3, 260, 1, 130});
+    expect_level(clear_topic, 1, (struct usage){3, 260, 1, 130, 0});
     expect_that(!strstr(body_of(expect_http(200, B, "GET /topics", "")), "lamp"));
 }
 
@@ -315,7 +320,7 @@ LONG_TEST(a_group_leaves_only_its_tombstone);
 SCENARIO(a_group_leaves_only_its_tombstone)
 {
     start_brokers();
-    expect_level(use_group, 12, (struct usage){1, 150, 2, 160});
+    expect_level(use_group, 12, (struct usage){1, 150, 2, 160, 0});
 }
 
 static void
@@ -331,7 +336,7 @@ SCENARIO(a_user_leaves_only_its_tombstone)
     start_brokers();
     call(200, A, "POST /users/admin", new_user(secret, "\"role\":\"admin\""));
     log_in(secret);
-    expect_level(use_user, 1, (struct usage){1, 100, 0, 0});
+    expect_level(use_user, 1, (struct usage){1, 100, 0, 0, 0});
 }
 
 SCENARIOS_MAIN
