@@ -630,10 +630,8 @@ read_leases(const struct group_request *request, struct group_settlement *s,
     struct group_result *r    = &s->result;
     struct str           rest = request->leases, one, before = {0};
     struct mark          m = {0};
-    if (request->ids.n > 0 || is_given(request, GROUP_LEASE_TOKEN) ||
-        is_given(request, GROUP_ATTEMPT))
-        return refuse_parameter(w, "leases has the ids and their tokens: leave out id, "
-                                   "lease_token and attempt");
+    if (is_given(request, GROUP_LEASE_TOKEN) || is_given(request, GROUP_ATTEMPT))
+        return refuse_parameter(w, "leases has the tokens: leave out lease_token and attempt");
     for (uint64_t token; str_next_item(&rest, &one); r->count++) {
         struct str id = str_take_until(&one, ':');
         if (!read_id(id, before, &m) || !read_token(one, &token))
@@ -690,10 +688,12 @@ group_request_read_settlement(const struct conn *c, const struct group *g, struc
                               struct group_settlement *settlement, struct group_refusal *refusal)
 {
     struct group_result *result = &settlement->result;
-    size_t capacity = (request->leases.p ? request->leases.n : request->ids.n) / ID_BYTES_MIN + 1;
-    *settlement     = (struct group_settlement){0};
+    /* Releases up to 0.5.0 ignore `leases`, so a request with ids has to keep its meaning. */
+    bool   has_leases = request->leases.p && request->ids.n == 0;
+    size_t capacity   = (has_leases ? request->leases.n : request->ids.n) / ID_BYTES_MIN + 1;
+    *settlement       = (struct group_settlement){0};
     group_result_init(result, g, capacity);
-    if (request->leases.p)
+    if (has_leases)
         settlement->tokens = mem_new(capacity * sizeof *settlement->tokens);
     if (!read_result(verb, request, settlement, refusal)) {
         group_settlement_fini(settlement);

@@ -69,9 +69,10 @@ def test_a_wrong_list_settles_nothing(broker):
         ",".join([good] * 1000),
     ]
     forms = [{"leases": f"{good},{item}"} for item in wrong] + [{"leases": ""}, {"leases": ","}]
-    forms += [{"leases": good, name: value} for name, value in (("id", job_id), ("lease_token", token), ("attempt", 1))]
+    forms += [{"leases": good, name: value} for name, value in (("lease_token", token), ("attempt", 1))]
     for form in forms:
         assert call(broker, "g/done", **form).json()["code"] == "bad_parameter", form
+    assert call(broker, "g/extend", id=job_id, leases="as in 0.5.0").json() == {"settled": 1, "already_done": 0}
     repeated = broker.http(
         "POST", f"/groups/g/done?leases={good.replace(':', '%3A')}", "leases=" + ",".join([good] * 999)
     )
