@@ -370,7 +370,8 @@ def failing(cluster):
         pause(1.2)
         return a.metric("disk_syncs_total") == syncs
 
-    # New members write records about each other, and such a commit must not be the one that fails.
+    # New members store each other and their first election, and such a commit must not be the one that fails.
+    cluster.wait_coordinator(b)
     wait_for(is_idle, 30, "an idle disk")
     return cluster, shim, a, b
 
