@@ -165,6 +165,8 @@ render_counts(const struct group *g, struct buf *out)
     render_count(out, "waiting", group_waiting_count(g));
     render_count(out, "retrying", s->retrying);
     render_count(out, "dead_removed", s->dead_removed);
+    if (s->dead > 0 && s->newest_dead_ms != 0)
+        render_time(out, "newest_dead", (struct wall){(int64_t)s->newest_dead_ms});
     if (s->is_counting)
         render(out, STR(",\"counting\":true"));
 }
@@ -191,4 +193,26 @@ group_report_all(const struct server *s, struct buf *out)
     }
     if (count > 0)
         render(out, STR("]"));
+}
+
+void
+group_report_rates(struct str answers, struct wall now, struct buf *out)
+{
+    struct group_rate step[GROUP_RATE_STEPS] = {0};
+    group_sum_rates(answers, step);
+    buf_sayf(out, "\"step_ms\":%d", GROUP_RATE_STEP_MS);
+    render_time(out, "time", now);
+    render(out, STR(",\"steps\":["));
+    size_t first = 0;
+    while (first < GROUP_RATE_STEPS && !step[first].has_backlog && step[first].finished == 0 &&
+           step[first].failed == 0)
+        first++;
+    for (size_t i = first; i < GROUP_RATE_STEPS; i++) {
+        buf_sayf(out, "%s{\"finished\":%u,\"failed\":%u", i > first ? "," : "", step[i].finished,
+                 step[i].failed);
+        if (step[i].has_backlog)
+            render_count(out, "backlog", step[i].backlog);
+        render(out, STR("}"));
+    }
+    render(out, STR("]"));
 }

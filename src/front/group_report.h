@@ -3,6 +3,7 @@
 #define FRONT_GROUP_REPORT_H
 
 #include "core/groups/groups_figures.h"
+#include "core/groups/groups_rates.h"
 
 struct server;
 
@@ -33,5 +34,7 @@ bool group_is_pause_ignored(const struct server *s, const struct group *g, char 
  * which names no topics. */
 void group_report_figures(const struct server *s, const struct group *g, struct buf *out);
 void group_report_all(const struct server *s, struct buf *out);
+/* Appends JSON members, without a comma in front, for the brokers' answers to GROUP_ASK_RATES. */
+void group_report_rates(struct str answers, struct wall now, struct buf *out);
 
 #endif

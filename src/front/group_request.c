@@ -53,6 +53,7 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
     [GROUP_FINAL]       = "final",
     [GROUP_GRACE]       = "grace",
     [GROUP_OWN_ADDRESS] = "own_address",
+    [GROUP_WORKER]      = "worker",
 };
 
 /* ---- parameters ---- */
@@ -86,6 +87,25 @@ refuse_viewer(struct group_refusal *w)
     return set_refusal(w, 403, "forbidden",
                        "a viewer may only look at work groups: log in as a user who has the right "
                        "'subscribe' for their topics");
+}
+
+static bool
+refuse_control(struct group_refusal *w)
+{
+    set_refusal(w, 403, "forbidden",
+                "this broker has protect-groups, so only the user who created the group and "
+                "administrators may do this: ask one of them");
+    w->is_specific = true;
+    return false;
+}
+
+void
+group_request_refuse_letters(const struct group *g, struct group_refusal *w)
+{
+    *w = (struct group_refusal){.status = 403, .code = "forbidden", .is_specific = true};
+    snprintf(w->why, sizeof w->why,
+             "the dead letters need the right \"subscribe\" for %s: ask an administrator for it",
+             group_name_ledger(g).filter);
 }
 
 static bool
@@ -130,7 +150,7 @@ read_number(const struct group_request *request, enum group_parameter p, uint64_
 static bool
 may_touch_hook_group(const struct conn *c, const struct group *g, enum group_purpose purpose)
 {
-    return purpose == GROUP_TO_SHOW ||
+    return purpose == GROUP_TO_SHOW || purpose == GROUP_TO_RETRY || purpose == GROUP_TO_DISCARD ||
            (purpose == GROUP_TO_REMOVE && conn_has_right(c, RIGHT_ADMIN) &&
             !server_has_hook_of(conn_server(c), g));
 }
@@ -161,6 +181,10 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
     }
     if (g && group_belongs_to_hook(g) && !may_touch_hook_group(c, g, purpose)) {
         refuse_hook_group(refusal);
+        return NULL;
+    }
+    if (g && purpose >= GROUP_TO_DISCARD && !server_may_control_group(c, g)) {
+        refuse_control(refusal);
         return NULL;
     }
     if (g)
@@ -432,7 +456,11 @@ read_definition(const struct conn *c, const struct group_request *request, const
             "upgrade it first");
     if (!read_alarms(s, request, &made->options, w))
         return false;
-    return g || has_room_for_group(c, request->name, w);
+    if (!g)
+        return has_room_for_group(c, request->name, w);
+    bool keeps_alarms = made->options.alarm_dead == group_options_of(g)->alarm_dead &&
+                        made->options.alarm_after_ms == group_options_of(g)->alarm_after_ms;
+    return keeps_alarms || server_may_control_group(c, g) || refuse_control(w);
 }
 
 bool
@@ -522,12 +550,13 @@ group_request_change(struct conn *c, struct str verb, const struct group_request
     render_text(out, group_name_is_valid(request->name) ? request->name : STR(""));
     if (verb.n == 0)
         return define_group(c, request, out, refusal, ref);
-    const struct group *g      = group_request_find(c, request->name, GROUP_TO_WORK, refusal);
-    bool                pauses = str_eq(verb, STR("pause"));
+    bool                pauses = str_eq(verb, STR("pause")), rewinds = str_eq(verb, STR("rewind"));
+    const struct group *g =
+        group_request_find(c, request->name, rewinds ? GROUP_TO_CONTROL : GROUP_TO_WORK, refusal);
     if (!g || (pauses && !check_releases(c, refusal)))
         return ERR_INVALID;
     bool is_preview = str_eq(verb, STR("preview-rewind"));
-    if (is_preview || str_eq(verb, STR("rewind")))
+    if (is_preview || rewinds)
         return rewind_group(c, g, request, is_preview, out, refusal, ref);
     render_paused(pauses, out);
     return server_pause_group(c, g, pauses, ref);

@@ -41,6 +41,7 @@ enum group_parameter {
     GROUP_FINAL,
     GROUP_GRACE,
     GROUP_OWN_ADDRESS,
+    GROUP_WORKER,
     GROUP_PARAMETERS
 };
 
@@ -68,24 +69,36 @@ group_request_add_filter(struct group_request *request, struct str filter)
 }
 
 /* The reason why a request is refused.  Status 403 means that the client may not read all topics of
- * the group, or is a viewer. */
+ * the group, is a viewer, or is not the creator of a protected group. */
 struct group_refusal {
     uint16_t    status;   /* an HTTP status */
     const char *code;     /* for programs, such as "no_group" */
     char        why[512]; /* a sentence for users */
     /* With "no_group": the group was removed, so a worker must not create it again. */
     bool is_removed;
+    bool is_specific; /* with 403: `why` says more than that the right to read is missing */
 };
 
-/* Clients may see the group of a hook, but not work for it. An administrator may remove it once the
- * hook is gone (hook_group.h). */
-enum group_purpose { GROUP_TO_SHOW, GROUP_TO_WORK, GROUP_TO_REMOVE };
+/* Clients may see the group of a hook, and deal with its dead letters, but not work for it.  An
+ * administrator may remove it once the hook is gone (hook_group.h).  The last three purposes drop
+ * jobs, and so need server_may_control_group(). */
+enum group_purpose {
+    GROUP_TO_SHOW,
+    GROUP_TO_WORK,
+    GROUP_TO_RETRY,
+    GROUP_TO_DISCARD,
+    GROUP_TO_CONTROL,
+    GROUP_TO_REMOVE,
+};
 
 /* Returns the group with this name.  Use the pointer only in the current turn of the loop; keep its
  * group_id() for later.  Returns NULL and fills *refusal if there is no such group (status 404), or
  * if the client may not read all of its topics (403).  A hook's group may give 409. */
 struct group *group_request_find(const struct conn *c, struct str name, enum group_purpose purpose,
                                  struct group_refusal *refusal);
+
+/* Fills *refusal for a client that may not read the group's dead letters. */
+void group_request_refuse_letters(const struct group *g, struct group_refusal *refusal);
 
 /* Appends the group's name, its options and, if the dispatcher has reported them, its counters to
  * `out`, as members of a JSON object.  There is no comma at either end, and the caller writes the

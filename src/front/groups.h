@@ -56,6 +56,10 @@ bool server_group_is_known(struct conn *c, struct str name);
  * GROUPS_MAX applies then. */
 uint64_t server_group_owner(const struct conn *c);
 
+/* Returns false if the option `protect-groups` keeps the client from dropping the group's jobs.
+ * Whoever controls a group also controls the ledger of its dead letters. */
+bool server_may_control_group(const struct conn *c, const struct group *g);
+
 /* Publishes the record that creates or changes a group, or removes it if made->ends is set.  The
  * function checks nothing.  The caller must check server_may_group(), validate *made, and check the
  * limits on the number of groups, as group_request_change() does.
@@ -109,6 +113,10 @@ void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_b
  * from `own_address`, which the worker has stated.  Call it after server_group_wait(). */
 void server_group_set_grace(struct conn *c, uint64_t ms, struct str own_address);
 
+/* Adds the name that the worker has given itself to the lists of workers.  Call it after
+ * server_group_wait().  An empty name has no effect. */
+void server_group_name_worker(struct conn *c, struct str name);
+
 /* Cancels the connection's wait for the group with this id, or its only wait if `group` is 0.
  * Returns true if the wait is cancelled or there was none; given() is then not called again, not
  * even with NULL.  Returns false if messages are or may be on their way.  The wait then continues,
@@ -148,6 +156,8 @@ struct group_workers {
 
 struct group_answers {
     const struct group_workers *workers;
+    struct str                  text; /* the joined answers to server_ask_about_jobs() */
+    bool is_partial; /* a reachable broker has not answered in time, or is too old to answer */
     /* The rest belongs to server_forward_result(), whose `workers` hold the message `held`. */
     const struct group_result *result;
     struct mark                held;
@@ -157,12 +167,15 @@ struct group_answers {
     enum err err;
 };
 
-/* Each of the next three functions leads to one such call, unless the connection ends first.  The
+/* Each of the next four functions leads to one such call, unless the connection ends first.  The
  * call never comes from inside the function, and only borrows the answers. */
 typedef void group_answered(struct conn *c, const struct group_answers *answers);
 
 /* Asks all reachable brokers for their workers of the group. */
 void server_find_workers(struct conn *c, const struct group *g, group_answered *answered);
+/* Sends them a copy of one of the questions of core/groups/groups_jobs.h. */
+void server_ask_about_jobs(struct conn *c, const struct group *g, struct str question,
+                           group_answered *answered);
 /* Waits until they have applied this stored record, or the group's definition if it is NULL.  A
  * front may call this inside answer(). */
 void server_spread_change(struct conn *c, uint64_t group, const struct mark *record,
@@ -171,6 +184,18 @@ void server_spread_change(struct conn *c, uint64_t group, const struct mark *rec
  * stored.  The function takes *result over, and zeroes it. */
 void server_forward_result(struct conn *c, const struct group *g, struct group_result *result,
                            group_answered *answered);
+
+/* ---- looking for jobs ---- */
+
+/* Returns true if the stored message is one of the group's jobs.  For a dead letter that was sent
+ * back, the function also changes e->topic to the job's topic. */
+bool server_is_job(const struct server *s, const struct group *g, struct entry *e);
+
+/* Only a few searches for jobs run at once, which bounds their memory.  Of the exclusive ones, only
+ * one runs at a time, so that a double click cannot send a dead letter back twice.  False has the
+ * meaning of BUSY (front.h).  After true, the front has to call server_end_job_search(). */
+bool server_begin_job_search(struct conn *c, bool is_exclusive);
+void server_end_job_search(struct server *s, bool is_exclusive);
 
 /* ---- settling messages ---- */
 

@@ -38,6 +38,11 @@ struct range {
     /* The right to publish counts instead of the right to read, for a filter with wildcards.  The
      * visitor must show nothing of the messages. */
     bool is_for_writer;
+    /* The visitor also gets the messages that the client may not read, so the front has to check
+     * the rights before it shows any. */
+    bool ignores_rights;
+    /* The only filter is "#", and it also matches the topics that begin with '$'. */
+    bool has_every_topic;
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
     /* NULL, or how a layer takes part in the read (server/embedded/range_source.h), which then has

@@ -54,6 +54,7 @@ struct js_range {
     uint32_t              last;
     size_t                brief_bytes;
     bool                  is_backward, is_counting, is_running, has_upto, is_for_writer;
+    bool                  ignores_rights, has_every_topic;
     struct vector         after, upto, position, end;
     struct range_result   result;
     struct mono           progress_at;
@@ -242,8 +243,10 @@ collect_messages(struct scan *s, const struct conn *c)
         struct message    *m = js_reader_pop(s->reader);
         const struct entry e = message_entry(m, s->log->id);
         if (m->topic.n > 0 && m->seq <= s->high && e.wall.ms >= r->since.ms &&
-            e.wall.ms < r->until.ms && filters_match(r->filters, m->topic) &&
-            (r->is_for_writer ? conn_may_publish : conn_may_read)(c, m->topic) &&
+            e.wall.ms < r->until.ms &&
+            (r->has_every_topic || filters_match(r->filters, m->topic)) &&
+            (r->ignores_rights ||
+             (r->is_for_writer ? conn_may_publish : conn_may_read)(c, m->topic)) &&
             !entry_is_expired(&e, server_wall(c->server)) && !server_is_deleted(c->server, &e) &&
             (!r->visitor->wants_topic || r->visitor->wants_topic(r->visitor, m->topic)))
             ring_push(&s->found, m);
@@ -360,18 +363,20 @@ js_read_range(struct conn *c, const struct range *range, struct range_visitor *v
         return ERR_BUSY;
     struct js_range *r = mem_new(sizeof *r);
 
-    *r = (struct js_range){.js            = js,
-                           .conn          = pool_handle(c),
-                           .visitor       = visitor,
-                           .filters       = filters_new(range->filter, range->filter_count),
-                           .since         = range->since,
-                           .until         = range->until,
-                           .last          = range->last,
-                           .brief_bytes   = range->brief_bytes,
-                           .is_for_writer = range->is_for_writer,
-                           .is_backward   = range->is_backward || range->last > 0,
-                           .is_counting   = range->last > 0,
-                           .has_upto      = range->upto};
+    *r = (struct js_range){.js              = js,
+                           .conn            = pool_handle(c),
+                           .visitor         = visitor,
+                           .filters         = filters_new(range->filter, range->filter_count),
+                           .since           = range->since,
+                           .until           = range->until,
+                           .last            = range->last,
+                           .brief_bytes     = range->brief_bytes,
+                           .is_for_writer   = range->is_for_writer,
+                           .ignores_rights  = range->ignores_rights,
+                           .has_every_topic = range->has_every_topic,
+                           .is_backward     = range->is_backward || range->last > 0,
+                           .is_counting     = range->last > 0,
+                           .has_upto        = range->upto};
 
     r->result = (struct range_result){.filter       = r->filters->at,
                                       .filter_count = r->filters->count,

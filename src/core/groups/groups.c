@@ -25,6 +25,7 @@ groups_new(const struct addr *self, uint64_t nonce, uint64_t writer, groups_has 
     list_init(&gs->awake);
     list_init(&gs->reserved);
     list_init(&gs->gone);
+    list_init(&gs->failures);
     vector_init(&gs->heads);
     map_init(&gs->workers);
     pool_init(&gs->items, sizeof(struct group_item), INT32_MAX);
@@ -36,6 +37,7 @@ free_group(struct group *g)
 {
     group_clear(g);
     creations_free(g);
+    rates_reset(g);
     while (!list_is_empty(&g->waiters))
         group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
     map_fini(&g->items);
@@ -131,6 +133,7 @@ group_set_exists(struct group *g, bool exists)
         map_remove(&gs->existing, g->id, g);
     gs->count = gs->count - g->exists + exists;
     g->exists = exists;
+    rates_reset(g);
     list_remove(&g->reserved);
     list_remove(&g->awake);
     group_wake(g);

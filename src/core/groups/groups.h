@@ -194,7 +194,8 @@ struct group_status {
     uint64_t warnings;     /* see groups_figures.h */
     bool     is_counting;  /* the dispatcher is still reading the log, so figures may be too low */
     int64_t  oldest_ms;    /* wall-clock publish time of the oldest open message; 0: none */
-    uint64_t known;        /* 0: no status has arrived yet */
+    uint64_t newest_dead_ms; /* wall-clock time of the newest dead letter; 0: unknown */
+    uint64_t known;          /* 0: no status has arrived yet */
     struct mono arrived_at;
 };
 /* Returns the status that this broker received last, borrowed from the group.  All fields are 0

@@ -418,7 +418,7 @@ group_review(struct group *g, const struct group_review *review, struct buf *hea
 /* ---- the status ----
  *
  *   "s (ID BACKLOG LEASED WANTED DEAD REMOVED OLDEST)... + (ID RETRYING WARNINGS COUNTING)...
- *    + (ID DEAD_REMOVED)... "
+ *    + (ID DEAD_REMOVED NEWEST_DEAD)... "
  *
  * Releases up to 0.4.0 stop reading at the first plus, and 0.5.0 at the second.  The status leaves
  * out a hook whose backlog is not counted yet, because 0 would say that all is delivered.  The
@@ -445,9 +445,10 @@ render_group(struct group *g, struct buf *text, struct buf *more, struct buf *le
     group_put_number(text, larger(sum.removed, t->reported));
     group_put_number(text, sum.backlog > 0 ? (uint64_t)sum.oldest.published.ms : 0);
     uint64_t removed_letters = count_removed_letters(g);
-    if (removed_letters > 0) {
+    if (removed_letters > 0 || g->letters.newest.ms > 0) {
         group_put_number(letters, g->id);
         group_put_number(letters, removed_letters);
+        group_put_number(letters, (uint64_t)g->letters.newest.ms);
     }
     if (sum.retrying == 0 && t->warnings == 0 && !is_partial)
         return;
@@ -499,7 +500,15 @@ figures_on_status(struct groups *gs, struct str text)
         g->status.warnings    = s.warnings;
         g->status.is_counting = is_partial != 0;
     }
-    while (group_parse_number(&text, &id) && group_parse_number(&text, &s.dead_removed))
-        if (groups_peek(gs, id))
-            groups_peek(gs, id)->status.dead_removed = s.dead_removed;
+    while (group_parse_number(&text, &id) && group_parse_number(&text, &s.dead_removed) &&
+           group_parse_number(&text, &s.newest_dead_ms)) {
+        struct group *g = groups_peek(gs, id);
+        if (!g)
+            continue;
+        g->status.dead_removed   = s.dead_removed;
+        g->status.newest_dead_ms = s.newest_dead_ms;
+    }
+    size_t at = 0;
+    for (struct group *g; (g = groups_next(gs, &at));)
+        rates_sample(g);
 }

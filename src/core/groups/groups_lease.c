@@ -398,8 +398,13 @@ group_settle(struct group *g, struct mark m, const struct group_ending *how, str
         g->dead--; /* the message is gone, so no dead letter was published */
     it->how.end      = how->end;
     it->how.delay_ms = how->delay_ms;
-    if (group_end_is_failure(how->end))
+    g->rates.counted.finished += how->end == GROUP_DONE && !it->is_ending;
+    if (group_end_is_failure(how->end)) {
+        g->rates.counted.failed++;
         set_reason(it, how->reason);
+        if (!group_is_of_hook(g)) /* its reasons are only for those who may read its letters */
+            jobs_remember_failure(g, it, how->reason);
+    }
     g->dead += is_last_attempt(g, it);
     g->removed += how->end == GROUP_GONE;
     queue_ending(g, it);
@@ -479,6 +484,7 @@ groups_worker_left(struct groups *gs, uint64_t worker, struct mono now)
 void
 group_on_disk_full(struct group *g)
 {
+    buf_clear_free(&g->orders);
     LIST_EACH(at, &g->ends)
     {
         list_remove(at);

@@ -35,6 +35,19 @@ again_find_header(struct str headers, struct str start)
     return STR("");
 }
 
+/* Does the same for the last such line.  In a dead letter, the broker's lines follow the job's. */
+static inline struct str
+letter_find_header(struct str headers, struct str start)
+{
+    struct str value = STR("");
+    while (headers.n > 0) {
+        struct str line = str_take_until(&headers, '\n');
+        if (str_starts(line, start))
+            value = str_cut(line, start.n, line.n);
+    }
+    return value;
+}
+
 struct group_ledger_names {
     char name[GROUP_NAME_BYTES_MAX + 1];
     char filter[GROUP_NAME_BYTES_MAX + sizeof DEAD_TOPICS "/#"];

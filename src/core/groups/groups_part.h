@@ -22,6 +22,8 @@
  *   groups_creations.c   groups that two brokers have created
  *   groups_figures.c     the figures and warnings that operators see
  *   groups_letters.c     the count of dead letters
+ *   groups_jobs.c        the state of single jobs, their reasons, and an operator's orders
+ *   groups_rates.c       the counts of results, and the backlog of the last hour
  *   groups_alarms.c      the records of the options that ask for alarms
  *   groups_owner.c       the user who created each group */
 #ifndef CORE_GROUPS_GROUPS_PART_H
@@ -31,8 +33,10 @@
 #include "core/groups/groups_awake.h"
 #include "core/groups/groups_creations.h"
 #include "core/groups/groups_figures.h"
+#include "core/groups/groups_jobs.h"
 #include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
+#include "core/groups/groups_rates.h"
 #include "core/groups/groups_restate.h"
 #include "core/groups/groups_settings.h"
 
@@ -132,6 +136,7 @@ struct group_item {
     struct mono          since, until;   /* start and expiry of the lease */
     bool                 is_ending;      /* settled, but the result is not on disk yet */
     bool                 is_handed_over; /* this process has queued the lease for a record */
+    struct job_failure  *failure;        /* the last one at this broker, or NULL */
 
     /* In group.ends until the result is written.  An item that is there without `is_ending` is a
      * lease to be handed over, and how.delay_ms is its remaining time. */
@@ -224,7 +229,8 @@ struct group {
     struct group_order_key unknown_key;
 
     /* The records that this broker writes. */
-    struct list ends; /* settled items for the next delta */
+    struct list ends;   /* settled items for the next delta */
+    struct buf  orders; /* further entries for that delta: see groups_jobs.h */
     /* `written` counts the records of this group that this process has published, and `stored`
      * counts those that have reached the disk and been applied.  `barrier` is the value of
      * `written` just after the last snapshot.  The next snapshot waits until `stored` reaches
@@ -269,6 +275,7 @@ struct group {
     struct group_status       status;
     struct group_figures      figures;
     struct group_letters      letters;
+    struct group_rates        rates;
     struct group_alarm_record alarms[GROUP_ALARMS];
     /* `dead` counts dead letters, and `removed` counts messages that were lost to retention or
      * expiry.  Both are this broker's own counts since its start, for its reports.  Only
@@ -337,6 +344,8 @@ struct groups {
     uint32_t    few_leases; /* GROUP_FEW_LEASES, except in tests */
     struct map  workers;
     uint64_t    listings;
+    struct list failures; /* of struct job_failure, the oldest first */
+    uint32_t    failure_count;
 
     /* Used on the dispatcher. */
     bool                leads;
@@ -457,6 +466,8 @@ void group_item_retire(struct group *g, struct group_item *it);
 void group_clear(struct group *g);
 /* Appends the entry with which a snapshot says that `m` is done. */
 void group_put_done_entry(struct buf *b, struct mark m);
+/* Appends the entry that says that the item is open, and how often it has failed. */
+void group_put_open_entry(struct buf *b, const struct group_item *it);
 /* Returns true if a delta has contained a run, and this broker has not stored a snapshot since
  * then.  An older release cannot read runs, so it might not learn that those messages are done.  A
  * snapshot also counts as stored GROUP_STORE_TIMEOUT_MS after the last write. */

@@ -190,6 +190,8 @@ drop_item(struct group *g, struct group_item *it)
     list_remove(&it->end);
     list_remove(&it->all);
     map_remove(&g->items, hash_of(it->mark), it);
+    if (it->failure)
+        jobs_forget_failure(g->all, it);
     g->all->found = NULL;
     pool_give(&g->all->items, it);
 }
@@ -247,6 +249,7 @@ group_clear(struct group *g)
         drop_item(g, it);
     }
     vector_reset(&g->seen);
+    buf_clear_free(&g->orders);
     dispatcher_restart_reading(g);
 }
 
@@ -293,6 +296,12 @@ void
 group_put_done_entry(struct buf *b, struct mark m)
 {
     put_entry(b, &(struct group_stream_cache){0}, &(struct group_item){.mark = m}, DONE, 0);
+}
+
+void
+group_put_open_entry(struct buf *b, const struct group_item *it)
+{
+    put_entry(b, &(struct group_stream_cache){0}, it, OPEN, it->attempts);
 }
 
 /* Returns the entry's item, creating it if necessary, with the higher of the two attempt counts.
@@ -380,7 +389,7 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay,
         it->lamport           = from->lamport;
         it->handed_over_until = s->state == HANDED_OVER ? earliest : (struct mono){0};
         it->downtime_ms       = passed;
-        if (s->state != HANDED_OVER && it->not_before.ms < earliest.ms) {
+        if (s->state != HANDED_OVER) { /* an operator's order may shorten the delay */
             it->not_before = earliest;
             g->changes++;
         }
@@ -720,6 +729,12 @@ may_write_snapshot(const struct group *g, struct mono now)
 }
 
 static bool
+has_results(const struct group *g)
+{
+    return !list_is_empty(&g->ends) || g->orders.n > 0;
+}
+
+static bool
 wants_snapshot(const struct group *g, struct mono now)
 {
     /* The count of losses is stored within a second, and the snapshot has to keep up with it. */
@@ -736,7 +751,7 @@ wants_snapshot(const struct group *g, struct mono now)
         return may_write_snapshot(g, now);
     bool is_large = g->bytes > GROUP_SNAPSHOT_BYTES + 2 * g->snapshot_bytes;
     return (has_many_changes || is_large || g->slot >= GROUP_DELTAS_MAX ||
-            (g->is_new && !list_is_empty(&g->ends))) &&
+            (g->is_new && has_results(g))) &&
            may_write_snapshot(g, now);
 }
 
@@ -749,7 +764,7 @@ group_has_unsnapshotted_runs(const struct group *g)
 bool
 group_is_write_due(const struct group *g, struct mono now)
 {
-    return g->exists && (!list_is_empty(&g->ends) || wants_snapshot(g, now));
+    return g->exists && (has_results(g) || wants_snapshot(g, now));
 }
 
 static uint64_t
@@ -781,6 +796,8 @@ static void
 write_delta(const struct group *g, struct buf *body)
 {
     struct group_stream_cache cache = {0};
+    if (g->orders.n > 0)
+        buf_append(body, buf_str(&g->orders));
     for (struct list *at = g->ends.next; at != &g->ends; at = at->next) {
         const struct group_item *it    = LIST_OF(at, struct group_item, end);
         uint64_t                 more  = 0;
@@ -899,6 +916,8 @@ group_on_written(struct group *g, struct mono now)
     }
     g->slot++;
     g->bytes += g->writing_bytes;
+    if (g->orders.n > 0)
+        buf_clear_free(&g->orders);
     LIST_EACH(at, &g->ends)
     {
         list_remove(at);

@@ -34,6 +34,15 @@ struct mark {
     uint64_t seq;    /* 1, 2, 3...; 0: nothing of it */
 };
 
+/* Orders marks by stream, and then by seq.  The result is negative, 0 or positive. */
+static inline int
+mark_compare(struct mark a, struct mark b)
+{
+    if (a.stream != b.stream)
+        return a.stream < b.stream ? -1 : 1;
+    return (a.seq > b.seq) - (a.seq < b.seq);
+}
+
 /* Marks sorted by stream, each stream once.  A missing stream counts as seq 0. */
 struct vector {
     struct mark *at;

@@ -13,10 +13,13 @@
 #include "base/mem.h"
 #include "codec/http_url.h"
 #include "codec/json.h"
+#include "core/groups/groups_jobs.h"
 #include "front/access.h"
+#include "front/group_report.h"
 #include "front/group_request.h"
 #include "front/http/http_form.h"
 #include "front/http/http_retry.h"
+#include "front/http/jobs/jobs.h"
 #include "front/render.h"
 
 enum {
@@ -34,10 +37,10 @@ struct http_group {
     struct group_settlement  settlement;
 };
 
-static enum err
-reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w)
+enum err
+http_refuse_group_call(struct conn *c, struct http_conn *h, const struct group_refusal *w)
 {
-    if (w->status == 403 && (!conn_is_viewer(c) || conn_is_anonymous(c))) {
+    if (w->status == 403 && (!(conn_is_viewer(c) || w->is_specific) || conn_is_anonymous(c))) {
         struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
         http_reply_problem_with(c, h, &denied, NULL);
         return ERR_OK;
@@ -100,8 +103,9 @@ static const struct http_param rows[] = {
         HTTP_PARAM("grace", TEXT, "with hold, how long the leases outlast the connection"),
     [GROUP_OWN_ADDRESS] = HTTP_PARAM("own_address", TEXT,
                                      "the worker's IP:PORT; a connection from there gets no grace"),
-    [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages, unless leases names them",
-                      .is_list = true),
+    [GROUP_WORKER] = HTTP_PARAM("worker", RAW, "the name under which operators see this worker"),
+    [ID]           = HTTP_PARAM("id", TEXT, "the ids of the messages, unless leases names them",
+                                .is_list = true),
     [LEASES] =
         HTTP_PARAM("leases", TEXT, "up to 1000 messages as ID:TOKEN, each with a result of its own",
                    .is_list = true),
@@ -191,6 +195,15 @@ join_values(const struct http_value *first, struct arena *arena)
     return (struct str){joined, bytes};
 }
 
+/* A failure has to count even if its reason is "100% full", without an escape. */
+static void
+decode_if_valid(struct str *text, struct arena *arena)
+{
+    struct str decoded;
+    if (text->n > 0 && http_form_decode(*text, arena_take(arena, text->n), &decoded) == ERR_OK)
+        *text = decoded;
+}
+
 static void
 fill_group_request(struct http_conn *h, const struct http_arguments *given, bool is_definition,
                    struct group_request *a)
@@ -198,11 +211,8 @@ fill_group_request(struct http_conn *h, const struct http_arguments *given, bool
     const struct str body = given->ask->body;
     for (int i = 0; i < GROUP_PARAMETERS; i++)
         a->given[i] = given->value[i].text;
-    /* A failure has to count even if its reason is "100% full", without an escape. */
-    struct str reason = a->given[GROUP_REASON], decoded;
-    if (reason.n > 0 &&
-        http_form_decode(reason, arena_take(given->ask->arena, reason.n), &decoded) == ERR_OK)
-        a->given[GROUP_REASON] = decoded;
+    decode_if_valid(&a->given[GROUP_REASON], given->ask->arena);
+    decode_if_valid(&a->given[GROUP_WORKER], given->ask->arena);
     /* As with the other parameters, a topic in the URL overrules one in the form. */
     const struct http_value *topic = &given->value[GROUP_TOPIC];
     bool is_overruled              = topic->is_in[0] && topic->is_in[1] && !topic->next->next;
@@ -312,17 +322,41 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
+static void
+on_rates_told(struct conn *c, const struct group_answers *answers)
+{
+    struct http_conn *h = conn_state(c);
+    group_report_rates(answers->text, server_wall(conn_server(c)), &h->group->body);
+    if (answers->is_partial)
+        render(&h->group->body, STR(",\"partial\":true"));
+    render(&h->group->body, STR("}\n"));
+    reply_group_call(c, h);
+}
+
+/* Handles GET /groups/NAME, and the paths /jobs, /jobs/ID and /rates below it. */
 enum err
 http_group(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     if (!server_group_is_known(c, STR("")))
         return retry_later(h);
     struct group_refusal refusal;
-    const struct group  *g = group_request_find(c, ask->param, GROUP_TO_SHOW, &refusal);
+    struct str           part = ask->param, name = str_take_until(&part, '/');
+    bool is_list = str_eq(part, STR("jobs")), is_job = str_starts(part, STR("jobs/"));
+    bool is_rates         = str_eq(part, STR("rates"));
+    const struct group *g = group_request_find(c, is_list || is_job || is_rates ? name : ask->param,
+                                               GROUP_TO_SHOW, &refusal);
     if (!g)
-        return reply_refusal(c, h, &refusal);
+        return http_refuse_group_call(c, h, &refusal);
+    if (is_list)
+        return http_list_jobs(c, h, ask, g);
+    if (is_job)
+        return http_show_job(c, h, str_cut(part, strlen("jobs/"), part.n), g);
     struct buf *out = &begin_group_call(h)->body;
     render(out, STR("{"));
+    if (is_rates) {
+        server_ask_about_jobs(c, g, STR(GROUP_ASK_RATES), on_rates_told);
+        return ERR_OK;
+    }
     group_request_render_group(c, g, out);
     server_find_workers(c, g, on_workers_found);
     return ERR_OK;
@@ -391,7 +425,7 @@ change_group(struct conn *c, struct http_conn *h, struct str verb, const struct 
     if (h->as.ignores_topics)
         render_string(&call->body, "only_topic", ask->given[GROUP_TOPIC]);
     render(&call->body, STR("}\n"));
-    return e == ERR_INVALID ? reply_refusal(c, h, &refusal) : wait_for_disk(c, h, e);
+    return e == ERR_INVALID ? http_refuse_group_call(c, h, &refusal) : wait_for_disk(c, h, e);
 }
 
 enum err
@@ -402,7 +436,7 @@ http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *as
     struct group_refusal refusal;
     const struct group  *g = group_request_find(c, ask->param, GROUP_TO_REMOVE, &refusal);
     if (!g)
-        return reply_refusal(c, h, &refusal);
+        return http_refuse_group_call(c, h, &refusal);
     if (!server_may_group(conn_server(c))) {
         http_reply_problem(c, h, 409, "older_broker", GROUP_OLDER_BROKER);
         return ERR_OK;
@@ -465,11 +499,12 @@ take_messages(struct conn *c, struct http_conn *h, bool is_bound, const struct g
     struct group_refusal refusal;
     struct group_take    wanted;
     if (!group_request_read_take(a, &wanted, &refusal))
-        return reply_refusal(c, h, &refusal);
+        return http_refuse_group_call(c, h, &refusal);
     begin_group_call(h)->is_take = true;
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, is_bound, on_given);
     server_group_set_grace(c, wanted.grace_ms, a->given[GROUP_OWN_ADDRESS]);
+    server_group_name_worker(c, a->given[GROUP_WORKER]);
     return ERR_OK;
 }
 
@@ -510,7 +545,7 @@ on_result_forwarded(struct conn *c, const struct group_answers *answers)
     struct group_refusal refusal;
     enum err             e = group_settlement_merge(&h->group->settlement, answers, &refusal);
     if (e == ERR_REFUSED) {
-        reply_refusal(c, h, &refusal);
+        http_refuse_group_call(c, h, &refusal);
     } else if (e == ERR_OK) {
         render_settlement(h->group);
         reply_group_call(c, h);
@@ -526,7 +561,7 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
         return retry_later(h);
     struct http_group *call = begin_group_call(h);
     if (!group_request_read_settlement(c, g, verb, a, &call->settlement, &refusal))
-        return reply_refusal(c, h, &refusal);
+        return http_refuse_group_call(c, h, &refusal);
     if (!group_settlement_apply(c, g, &call->settlement)) {
         group_settlement_forward(c, g, &call->settlement, on_result_forwarded);
         return ERR_OK;
@@ -554,7 +589,8 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (!http_params_read(c, ask, &http_group_call_params, &given))
         return ERR_OK;
     fill_group_request(h, &given, end == ask->param.n, &a);
-    if (h->as.unread && !a.ids.p && !a.leases.p && group_request_is_settle_verb(verb)) {
+    if (h->as.unread && !a.ids.p && !a.leases.p &&
+        (group_request_is_settle_verb(verb) || http_is_job_verb(verb))) {
         http_reply_problem(
             c, h, 400, "bad_parameter",
             "id is missing, and a body that is not a form is ignored: put id into the URL");
@@ -566,13 +602,24 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         ignore_further_topics(c, h, &a);
     if (end == ask->param.n || group_request_is_change_verb(verb))
         return change_group(c, h, verb, &a);
-    if (str_eq(verb, STR("retry-dead"))) {
-        enum err e = http_retry_begin(c, h, a.name, &refusal);
-        return e == ERR_BUSY ? retry_later(h) : e == ERR_OK ? e : reply_refusal(c, h, &refusal);
+    if (http_is_job_verb(verb))
+        return http_change_jobs(c, h, verb, &a);
+    bool discards = str_eq(verb, STR("discard-dead"));
+    if (discards && (a.ids.p || h->as.unread)) {
+        http_refuse_parameter(
+            c, "discard-dead discards all dead letters, and takes no id or body: for "
+               "chosen ones, use the call discard");
+        return ERR_OK;
+    }
+    if (discards || str_eq(verb, STR("retry-dead"))) {
+        enum err e = http_retry_begin(c, h, a.name, discards, &refusal);
+        return e == ERR_BUSY ? retry_later(h)
+               : e == ERR_OK ? e
+                             : http_refuse_group_call(c, h, &refusal);
     }
     struct group *g = group_request_find(c, a.name, GROUP_TO_WORK, &refusal);
     if (!g)
-        return reply_refusal(c, h, &refusal);
+        return http_refuse_group_call(c, h, &refusal);
     if (str_eq(verb, STR("take")))
         return take_messages(c, h, str_eq(given.value[HOLD].text, STR("1")), &a, g);
     if (group_request_is_settle_verb(verb))
@@ -580,6 +627,6 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     http_reply_problem(
         c, h, 404, "not_found",
         "a group knows the calls take, done, fail, later, extend, pause, resume, rewind, "
-        "preview-rewind and retry-dead");
+        "preview-rewind, cancel, retry, discard, retry-dead and discard-dead");
     return ERR_OK;
 }

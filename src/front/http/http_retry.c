@@ -3,11 +3,10 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/groups/groups_letters.h"
-#include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "front/group_report.h"
+#include "front/http/jobs/dead_job.h"
 #include "front/partners.h"
-#include "front/releases.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -27,14 +26,10 @@ enum retry_stage {
     RETRY_SENDING,
 };
 
-struct letter {
-    struct mark mark;
-    struct buf  topic, headers, body; /* of the job */
-};
-
 struct retry {
     struct conn     *conn;
     enum retry_stage stage;
+    bool             discards; /* all letters are skipped */
     char             name[GROUP_NAME_BYTES_MAX + 1];
     uint64_t         generation; /* of the group */
     uint64_t         ledger;     /* its id */
@@ -47,10 +42,10 @@ struct retry {
     char                detail[512];
 
     /* The letters of one take. */
-    struct letter letter[BATCH_MAX];
-    uint32_t      count, sent, answered;
-    size_t        bytes;
-    bool          has_newer;
+    struct dead_job letter[BATCH_MAX];
+    uint32_t        count, sent, answered;
+    size_t          bytes;
+    bool            has_newer;
 };
 
 static void take_letters(struct retry *r);
@@ -81,11 +76,8 @@ note_problem(struct retry *r, struct http_problem problem)
 static void
 drop_batch(struct retry *r)
 {
-    for (uint32_t i = 0; i < r->count; i++) {
-        buf_fini(&r->letter[i].topic);
-        buf_fini(&r->letter[i].headers);
-        buf_fini(&r->letter[i].body);
-    }
+    for (uint32_t i = 0; i < r->count; i++)
+        dead_job_fini(&r->letter[i]);
     server_group_return_unseen(r->conn, r->ledger, r->began_at);
     r->count = r->sent = r->answered = 0;
     r->bytes                         = 0;
@@ -112,7 +104,10 @@ finish_retry(struct retry *r)
     struct buf          text    = {0};
     http_set_timer(c, h, HTTP_TIMER_NONE, MONO_NEVER);
     conn_hold(c, 0);
-    if (problem.status == 0) {
+    if (problem.status == 0 && r->discards) {
+        buf_sayf(&text, "{\"discarded\":%llu}\n", (unsigned long long)r->skipped);
+        http_reply_json(c, h, buf_str(&text));
+    } else if (problem.status == 0) {
         buf_sayf(&text, "{\"retried\":%llu,\"topics\":[", (unsigned long long)r->retried);
         render(&text, buf_str(&r->topics));
         render(&text, STR("]"));
@@ -121,8 +116,9 @@ finish_retry(struct retry *r)
         render(&text, STR("}\n"));
         http_reply_json(c, h, buf_str(&text));
     } else {
-        buf_sayf(&text, "Stopped after %llu dead letter%s: %s%c", (unsigned long long)r->retried,
-                 r->retried == 1 ? "" : "s", r->detail, '\0');
+        uint64_t count = r->discards ? r->skipped : r->retried;
+        buf_sayf(&text, "Stopped after %llu dead letter%s: %s%c", (unsigned long long)count,
+                 count == 1 ? "" : "s", r->detail, '\0');
         problem.detail = (const char *)buf_str(&text).p;
         http_reply_problem_with(c, h, &problem, NULL);
     }
@@ -133,57 +129,31 @@ finish_retry(struct retry *r)
 
 /* Returns false if the publish has to wait. */
 static bool
-publish_letter(struct retry *r, const struct letter *l)
+publish_letter(struct retry *r, const struct dead_job *l)
 {
-    struct buf  topic = {0}, headers = {0};
-    const char *older = NULL;
-    enum err    e     = ERR_LIMIT;
-    buf_sayf(&topic, "$again/%s/%.*s", r->name, STR_ARG(buf_str(&l->topic)));
-    render(&headers, buf_str(&l->headers));
-    if (again_find_header(buf_str(&headers), STR(AGAIN_OF_HEADER)).n > 0)
-        buf_sayf(&headers, AGAIN_GENERATION_HEADER "%llu\n", (unsigned long long)r->generation);
-    if (topic_problem(buf_str(&topic))) {
-        topic.n -= l->topic.n + 1;
-        buf_sayf(&headers, AGAIN_TOPIC_HEADER "%.*s\n", STR_ARG(buf_str(&l->topic)));
-        older = server_find_older_member(conn_server(r->conn), RELEASE_0_5_0);
-    }
-    const struct publish_args args = {.topic   = buf_str(&topic),
-                                      .headers = buf_str(&headers),
-                                      .body    = buf_str(&l->body),
-                                      .keep    = true};
-    if (older)
-        note_problem(r, (struct http_problem){409, "older_broker", older});
-    else if (headers.n <= HEADERS_BYTES_MAX)
-        e = server_publish(r->conn, &args, HTTP_REF_CALL);
+    struct http_problem problem;
+    enum err            e = dead_job_publish(r->conn, l, str_of(r->name), r->generation, &problem);
     if (e != ERR_OK && e != ERR_BUSY)
-        note_problem(r, http_publish_problem(r->conn, e));
+        note_problem(r, problem);
     r->sent += e == ERR_OK;
-    buf_fini(&topic);
-    buf_fini(&headers);
     return e != ERR_BUSY;
 }
 
-/* An earlier group of the same name may have had other topics. */
 static bool
-is_foreign(const struct retry *r, const struct letter *l)
+is_skipped(const struct retry *r, const struct dead_job *l)
 {
     const struct group *g = groups_find(server_groups(conn_server(r->conn)), str_of(r->name));
-    struct str          filter[FILTERS_MAX];
-    if (!g)
-        return false;
-    for (uint32_t i = group_split_filter(g, filter); i-- > 0;)
-        if (l->topic.n > 0 && filter_match(filter[i], buf_str(&l->topic)))
-            return false;
-    return true;
+    return r->discards || (g && dead_job_is_foreign(l, g));
 }
 
 /* Returns false while earlier letters are unanswered, because answers are matched in order. */
 static bool
-skip_letter(struct retry *r, const struct letter *l)
+skip_letter(struct retry *r, const struct dead_job *l)
 {
     if (r->answered < r->sent)
         return false;
-    server_group_settle(r->conn, r->ledger, l->mark, 0, &(struct group_ending){.end = GROUP_DONE});
+    server_group_settle(r->conn, r->ledger, l->letter, 0,
+                        &(struct group_ending){.end = GROUP_DONE});
     r->answered    = ++r->sent;
     r->progress_at = now_of(r);
     r->skipped++;
@@ -195,8 +165,8 @@ static void
 send_batch(struct retry *r)
 {
     while (r->sent < r->count && r->problem.status == 0) {
-        const struct letter *l = &r->letter[r->sent];
-        if (!(is_foreign(r, l) ? skip_letter(r, l) : publish_letter(r, l)))
+        const struct dead_job *l = &r->letter[r->sent];
+        if (!(is_skipped(r, l) ? skip_letter(r, l) : publish_letter(r, l)))
             return;
     }
     if (r->answered < r->sent)
@@ -217,16 +187,16 @@ continue_after(struct retry *r, uint64_t ms)
 static void
 on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
-    struct retry        *r = h->call_state;
-    const struct letter *l = r->stage == RETRY_SENDING ? &r->letter[r->answered++] : NULL;
-    r->stage               = RETRY_SENDING;
-    r->progress_at         = now_of(r);
+    struct retry          *r = h->call_state;
+    const struct dead_job *l = r->stage == RETRY_SENDING ? &r->letter[r->answered++] : NULL;
+    r->stage                 = RETRY_SENDING;
+    r->progress_at           = now_of(r);
     continue_after(r, 0);
     if (o->err != ERR_OK)
         note_problem(r, http_publish_problem(c, o->err));
     if (o->err != ERR_OK || !l)
         return;
-    server_group_settle(c, r->ledger, l->mark, 0, &(struct group_ending){.end = GROUP_DONE});
+    server_group_settle(c, r->ledger, l->letter, 0, &(struct group_ending){.end = GROUP_DONE});
     r->retried++;
     if (r->topics.n >= TOPICS_BYTES)
         return;
@@ -250,10 +220,8 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
         r->has_newer = true;
         return true;
     }
-    struct letter *l = &r->letter[r->count++];
-    *l               = (struct letter){.mark = e->mark};
-    render(&l->topic, server_unwrap_dead_letter(e, &l->headers));
-    render(&l->body, e->body);
+    struct dead_job *l = &r->letter[r->count++];
+    dead_job_init(l, e);
     r->bytes += l->topic.n + l->headers.n + l->body.n;
     conn_hold(c, r->bytes);
     return r->count < BATCH_MAX && r->bytes < BATCH_BYTES && r->bytes < conn_answer_room(c);
@@ -323,37 +291,27 @@ static const struct solo_call retry_call = {.answer   = on_stored,
                                             .ousted   = http_call_abort,
                                             .close    = free_retry};
 
-/* The client needs the rights to the letters, but none to the group's own topics. */
+/* A retry needs the rights to the letters, but none to the group's own topics. */
 enum err
-http_retry_begin(struct conn *c, struct http_conn *h, struct str name,
+http_retry_begin(struct conn *c, struct http_conn *h, struct str name, bool discards,
                  struct group_refusal *refusal)
 {
     const struct server *s = conn_server(c);
     const struct group  *g = groups_find(server_groups(s), name);
-    if (!g) {
-        group_request_find(c, name, GROUP_TO_WORK, refusal);
+    if ((!g || discards) && !group_request_find(c, name, GROUP_TO_DISCARD, refusal))
         return ERR_INVALID;
-    }
-    const struct group_ledger_names names = group_name_ledger(g);
     /* The definition of a new group waits for the end of the log by itself. */
     if (group_ledger(g) && !server_knows_log_end(c))
         return ERR_BUSY;
-    const struct group_request ledger = {
-        .name  = str_of(names.name),
-        .given = {[GROUP_TOPIC] = str_of(names.filter), [GROUP_START] = STR("earliest")}};
-    enum err e = group_request_change(c, STR(""), &ledger, &h->text, refusal, HTTP_REF_CALL);
-    buf_reset(&h->text);
-    if (e == ERR_INVALID && strcmp(refusal->code, "other_topic") == 0)
-        snprintf(
-            refusal->why, sizeof refusal->why,
-            "a retry needs the name %s, which a group with other topics has: remove that group",
-            names.name);
+    const struct group_ledger_names names = group_name_ledger(g);
+    enum err                        e     = dead_jobs_open_ledger(c, g, refusal);
     if (e == ERR_INVALID || e == ERR_BUSY)
         return e;
     struct retry *r = mem_new(sizeof *r);
     r->conn         = c;
     r->generation   = group_generation(g);
-    r->ledger       = hash64(ledger.name);
+    r->ledger       = hash64(str_of(names.name));
+    r->discards     = discards;
     r->began_at = r->progress_at = server_now(s);
     memcpy(r->name, name.p, name.n);
     (void)!vector_copy(&r->horizon, server_visible_vector(s));

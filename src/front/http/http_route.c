@@ -9,6 +9,7 @@
 
 #include "front/group_request.h"
 #include "front/http/http_options.h"
+#include "front/http/jobs/jobs.h"
 #include "front/render.h"
 #include "front/http/openapi/api.h"
 #include "front/layer.h"
@@ -55,7 +56,8 @@ route_fits(const struct http_route *r, struct str path, struct str *param)
     struct str verb = *param;
     str_take_until(&verb, '/');
     return !group_request_is_change_verb(verb) && !group_request_is_settle_verb(verb) &&
-           !str_eq(verb, STR("take")) && !str_eq(verb, STR("retry-dead"));
+           !str_eq(verb, STR("take")) && !str_eq(verb, STR("retry-dead")) &&
+           !str_eq(verb, STR("discard-dead")) && !http_is_job_verb(verb);
 }
 
 static const struct http_route *

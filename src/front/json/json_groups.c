@@ -103,7 +103,7 @@ read_group_request(const struct json_members *m, struct buf *room, struct group_
         if (v && (i == GROUP_FINAL || i == GROUP_ALARM_DEAD) &&
             (v->kind == JSON_KIND_TRUE || v->kind == JSON_KIND_FALSE))
             request->given[i] = v->kind == JSON_KIND_TRUE ? STR("1") : STR("0");
-        else if (v && !read_text(v, room, &request->given[i]))
+        else if (v && !read_text(v, room, &request->given[i]) && i != GROUP_WORKER)
             return "the options of work groups are strings or numbers";
     }
     const struct json_value *filters = json_given(m, STR("topics"));
@@ -359,6 +359,7 @@ take_messages(struct conn *c, struct json_conn *j, const struct group_request *r
     conn_deadline(c, mono_after(begin_take(c, j, ref)->began, wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, true, on_given);
     server_group_set_grace(c, wanted.grace_ms, request->given[GROUP_OWN_ADDRESS]);
+    server_group_name_worker(c, request->given[GROUP_WORKER]);
     return ERR_OK;
 }
 

@@ -93,14 +93,15 @@ NOTHING(server_spread_change, UNUSED struct conn *c, UNUSED uint64_t group,
         UNUSED const struct mark *record, UNUSED group_answered *answered)
 NOTHING(server_group_set_grace, UNUSED struct conn *c, UNUSED uint64_t ms,
         UNUSED struct str own_address)
+NOTHING(server_group_name_worker, UNUSED struct conn *c, UNUSED struct str name)
 
 /* ---- work groups: one that has whatever name is asked for ---- */
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
-    "topic",       "start",     "lease",      "retry",      "attempts",
-    "max-deliver", "in_flight", "per_worker", "alarm_dead", "alarm_after",
-    "ordered_by",  "limit",     "wait",       "delay",      "attempt",
-    "lease_token", "reason",    "final",      "grace",      "own_address",
+    "topic",     "start",       "lease",      "retry",       "attempts",   "max-deliver",
+    "in_flight", "per_worker",  "alarm_dead", "alarm_after", "ordered_by", "limit",
+    "wait",      "delay",       "attempt",    "lease_token", "reason",     "final",
+    "grace",     "own_address", "worker",
 };
 
 static max_align_t some_group;

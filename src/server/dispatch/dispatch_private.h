@@ -108,7 +108,9 @@ struct dispatch {
     struct loop_timer restate_timer;
     uint64_t          restated; /* number of the last restated definition among the own publishes */
     enum err          publish_error; /* of the last record that dispatch_publisher() was given */
-    size_t            recent_bytes;  /* bytes in the `recent` caches of all readers */
+    uint32_t          search_count;  /* see server_begin_job_search() */
+    bool              has_exclusive_search;
+    size_t            recent_bytes; /* bytes in the `recent` caches of all readers */
     struct buf        damaged; /* the keys and bodies of the records that the start found damaged */
 };
 

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "core/groups/groups_alarms.h"
 #include "core/groups/groups_figures.h"
+#include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
 #include "core/groups/groups_pause.h"
 #include "core/groups/groups_restate.h"
@@ -142,6 +143,14 @@ uint64_t
 server_group_owner(const struct conn *c)
 {
     return conn_has_right(c, RIGHT_ADMIN) ? 0 : hash64(conn_user(c)) | 1;
+}
+
+bool
+server_may_control_group(const struct conn *c, const struct group *g)
+{
+    const struct group *owned = group_of_ledger(g) ? group_of_ledger(g) : g;
+    return !c->server->config->protect_groups || conn_has_right(c, RIGHT_ADMIN) ||
+           groups_owner(server_groups(c->server), group_name(owned)) == server_group_owner(c);
 }
 
 static enum err

@@ -428,9 +428,7 @@ compare_actions(const void *first, const void *second)
     const struct group_action *a = first, *b = second;
     if (a->group != b->group)
         return a->group < b->group ? -1 : 1;
-    if (a->mark.stream != b->mark.stream)
-        return a->mark.stream < b->mark.stream ? -1 : 1;
-    return (a->mark.seq > b->mark.seq) - (a->mark.seq < b->mark.seq);
+    return mark_compare(a->mark, b->mark);
 }
 
 /* Jobs die in any order, but only neighbours share a reader.  With a reader for each job, 20,000

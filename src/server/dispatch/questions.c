@@ -3,28 +3,32 @@
  *   q NUMBER GROUP 0 0                    asks for the workers
  *   q NUMBER GROUP STREAM SEQ c           asks to wait for the record with this mark
  *   q NUMBER GROUP STREAM SEQ r RESULT    forwards a result, and asks who holds this message of it
+ *   q NUMBER GROUP 0 0 j QUESTION         asks about jobs (core/groups/groups_jobs.h)
  *   w NUMBER WORKERS                      answers the first two; workers.h describes WORKERS
  *   v NUMBER VERDICTS WORKERS             answers the third
+ *   j NUMBER ANSWER                       answers the fourth
  *
- * Releases up to 0.4.0 read a question only up to SEQ, and answer it at once with "w". */
+ * Releases up to 0.4.0 read a question only up to SEQ, and answer it at once with "w".  Release
+ * 0.5.0 does the same with the fourth. */
 #include "server/dispatch/questions.h"
 
 #include "base/mem.h"
+#include "core/groups/groups_jobs.h"
 #include "core/log/batch.h"
 #include "server/dispatch/dispatch_private.h"
 #include "server/dispatch/workers.h"
 
 enum {
-    WORKERS_WAIT_MS = 1000,
-    WAIT_MS         = 3000,
-    POLL_MS         = 50, /* no event reports that a broker has become unreachable */
+    LOOK_WAIT_MS = 1000,
+    WAIT_MS      = 3000,
+    POLL_MS      = 50, /* no event reports that a broker has become unreachable */
     /* A result weighs as much as its messages, plus RESULT_WEIGHT.  The limit allows about 4000
      * results at once, or 4 MB of ids. */
     RESULT_WEIGHT = 60,
     WEIGHT_MAX    = 250000,
 };
 
-enum subject { ABOUT_WORKERS, ABOUT_CHANGE, ABOUT_RESULT };
+enum subject { ABOUT_WORKERS, ABOUT_CHANGE, ABOUT_RESULT, ABOUT_JOBS };
 
 /* The part of a question that both sides know. */
 struct question {
@@ -32,6 +36,7 @@ struct question {
     uint64_t            number, group;
     struct mark         mark;
     struct group_result result;
+    struct buf          text; /* of a question about jobs */
     struct mono         until;
 };
 
@@ -47,7 +52,7 @@ struct own_question {
     uint32_t        awaited_count;
     struct addr     awaited[PARTNERS_MAX];
     bool            lacks_answers, has_older_holder;
-    struct buf      workers; /* the WORKERS of all answers */
+    struct buf      answers; /* the WORKERS or the ANSWER of each broker */
 };
 
 struct reply {
@@ -88,6 +93,7 @@ free_reply(struct reply *r)
 {
     list_remove(&r->in);
     group_result_fini(&r->q.result);
+    buf_fini(&r->q.text);
     mem_free(r);
 }
 
@@ -99,7 +105,10 @@ parse_question(struct str text, struct question *q)
         return false;
     q->subject = str_starts(text, STR("r "))   ? ABOUT_RESULT
                  : str_starts(text, STR("c ")) ? ABOUT_CHANGE
+                 : str_starts(text, STR("j ")) ? ABOUT_JOBS
                                                : ABOUT_WORKERS;
+    if (q->subject == ABOUT_JOBS)
+        buf_append(&q->text, str_cut(text, 2, text.n));
     if (q->subject == ABOUT_CHANGE)
         return q->mark.stream != 0 && q->mark.stream <= INT64_MAX && q->mark.seq != 0;
     return q->subject != ABOUT_RESULT || group_result_parse(&q->result, str_cut(text, 2, text.n));
@@ -131,6 +140,16 @@ is_stored_here(struct server *s, struct question *q)
 }
 
 static void
+write_own_answer(const struct server *s, const struct question *q, struct buf *text)
+{
+    if (q->subject == ABOUT_JOBS)
+        group_answer_question(group_of(s, q), buf_str(&q->text), server_origin(s), server_now(s),
+                              text);
+    else
+        workers_write_list(s, group_of(s, q), q->mark, text);
+}
+
+static void
 send_reply(struct server *s, const struct reply *r)
 {
     const struct question *q    = &r->q;
@@ -139,8 +158,9 @@ send_reply(struct server *s, const struct reply *r)
         buf_sayf(&text, "v %llu %.*s ", (unsigned long long)q->number, (int)q->result.count,
                  (const char *)q->result.verdicts);
     else
-        buf_sayf(&text, "w %llu ", (unsigned long long)q->number);
-    workers_write_list(s, group_of(s, q), q->mark, &text);
+        buf_sayf(&text, "%c %llu ", q->subject == ABOUT_JOBS ? 'j' : 'w',
+                 (unsigned long long)q->number);
+    write_own_answer(s, q, &text);
     server_services(s)->send_frame(s, &r->to, buf_str(&text));
     buf_fini(&text);
 }
@@ -167,7 +187,8 @@ free_question(struct server *s, struct own_question *own)
         questions_of(s)->weight -= RESULT_WEIGHT + own->q.result.count;
     list_remove(&own->in);
     group_result_fini(&own->q.result);
-    buf_fini(&own->workers);
+    buf_fini(&own->q.text);
+    buf_fini(&own->answers);
     mem_free(own);
 }
 
@@ -175,6 +196,13 @@ void
 server_find_workers(struct conn *c, const struct group *g, group_answered *answered)
 {
     begin_question(c, ABOUT_WORKERS, group_id(g), answered);
+}
+
+void
+server_ask_about_jobs(struct conn *c, const struct group *g, struct str question,
+                      group_answered *answered)
+{
+    buf_append(&begin_question(c, ABOUT_JOBS, group_id(g), answered)->text, question);
 }
 
 void
@@ -206,7 +234,8 @@ server_forward_result(struct conn *c, const struct group *g, struct group_result
 static void
 write_question_head(const struct question *q, struct buf *text)
 {
-    static const char *const letter[] = {"", [ABOUT_CHANGE] = "c ", [ABOUT_RESULT] = "r "};
+    static const char *const letter[] = {
+        "", [ABOUT_CHANGE] = "c ", [ABOUT_RESULT] = "r ", [ABOUT_JOBS] = "j "};
     buf_sayf(text, "q %llu %llu %llu %llu %s", (unsigned long long)q->number,
              (unsigned long long)q->group, (unsigned long long)q->mark.stream,
              (unsigned long long)q->mark.seq, letter[q->subject]);
@@ -226,8 +255,10 @@ ask_all_brokers(struct server *s, struct own_question *own, const struct coordin
 {
     struct question *q    = &own->q;
     struct buf       text = {0};
-    workers_write_list(s, group_of(s, q), q->mark, &own->workers);
+    write_own_answer(s, q, &own->answers);
     write_question_head(q, &text);
+    if (q->subject == ABOUT_JOBS)
+        buf_append(&text, buf_str(&q->text));
     if (q->subject == ABOUT_RESULT)
         group_result_write(&q->result, &text);
     for (uint32_t i = 0; i < cluster->count; i++)
@@ -259,7 +290,7 @@ find_question(const struct server *s, uint64_t number)
 }
 
 static void
-on_answer(struct server *s, const struct addr *from, bool has_verdicts, struct str text)
+on_answer(struct server *s, const struct addr *from, uint8_t letter, struct str text)
 {
     uint64_t             number;
     struct own_question *own   = read_number(&text, &number) ? find_question(s, number) : NULL;
@@ -267,7 +298,11 @@ on_answer(struct server *s, const struct addr *from, bool has_verdicts, struct s
     if (!own || index == own->awaited_count)
         return;
     own->awaited[index] = own->awaited[--own->awaited_count];
-    if (has_verdicts) {
+    if ((own->q.subject == ABOUT_JOBS) != (letter == 'j')) {
+        own->lacks_answers = true;
+        return;
+    }
+    if (letter == 'v') {
         struct buf again = {0};
         write_question_head(&own->q, &again);
         if (group_result_merge(&own->q.result, str_take_until(&text, ' '), &again))
@@ -278,7 +313,7 @@ on_answer(struct server *s, const struct addr *from, bool has_verdicts, struct s
         own->has_older_holder |= is_held;
         group_result_merge_older(&own->q.result, own->q.mark, is_held);
     }
-    buf_append(&own->workers, text);
+    buf_append(&own->answers, text);
 }
 
 /* The holder's answer ends the wait for a result, so that no third broker can delay it. */
@@ -329,8 +364,11 @@ answer_client(struct server *s, const struct own_question *own)
     struct group_workers workers;
     if (!c || conn_is_closing(c))
         return;
-    workers_read_lists(s, buf_str(&own->workers), &workers);
+    workers_read_lists(s, own->q.subject == ABOUT_JOBS ? STR("") : buf_str(&own->answers),
+                       &workers);
     own->answered(c, &(struct group_answers){.workers          = &workers,
+                                             .text             = buf_str(&own->answers),
+                                             .is_partial       = own->lacks_answers,
                                              .result           = &own->q.result,
                                              .err              = judge_result(s, own),
                                              .held             = own->q.mark,
@@ -342,9 +380,9 @@ advance_question(struct server *s, struct own_question *own, const struct coordi
 {
     struct question *q = &own->q;
     if (own->state == OWN_NEW) {
-        own->state = OWN_ASKING;
-        q->until =
-            mono_after(server_now(s), q->subject == ABOUT_WORKERS ? WORKERS_WAIT_MS : WAIT_MS);
+        own->state      = OWN_ASKING;
+        bool only_looks = q->subject == ABOUT_WORKERS || q->subject == ABOUT_JOBS;
+        q->until        = mono_after(server_now(s), only_looks ? LOOK_WAIT_MS : WAIT_MS);
         ask_all_brokers(s, own, cluster);
     }
     if (own->state == OWN_ASKING && !awaits_answers(s, own, cluster)) {
@@ -365,7 +403,7 @@ bool
 questions_on_frame(struct server *s, const struct addr *from, struct str text)
 {
     if (!str_starts(text, STR("q ")) && !str_starts(text, STR("w ")) &&
-        !str_starts(text, STR("v ")))
+        !str_starts(text, STR("v ")) && !str_starts(text, STR("j ")))
         return false;
     struct kept_frame *f = mem_new(sizeof *f + text.n);
     f->from              = *from;
@@ -396,7 +434,7 @@ questions_turn(struct server *s)
         if (f->text[0] == 'q')
             on_question(s, &f->from, rest);
         else
-            on_answer(s, &f->from, f->text[0] == 'v', rest);
+            on_answer(s, &f->from, f->text[0], rest);
         list_remove(at);
         mem_free(f);
     }

@@ -1,15 +1,16 @@
 /* questions.h - asks the other brokers about a work group, on behalf of a client's request.
  *
  * Each broker knows only its own workers and leases, and learns of a change to a group a moment
- * after the broker that made it.  But the next request of a client may reach any broker.  So three
+ * after the broker that made it.  But the next request of a client may reach any broker.  So four
  * calls of front/groups.h send a question to every reachable broker, and wait for the answers:
  *
  *   server_find_workers()    Which workers do you have?
+ *   server_ask_about_jobs()  What do you know about these jobs (core/groups/groups_jobs.h)?
  *   server_spread_change()   Answer when you have applied this record.
  *   server_forward_result()  Settle these messages, if you hold them (core/groups/groups_result.h).
  *
  * A question is sent only once.  It ends without the answer of a broker that becomes unreachable,
- * or that stays silent for 3 s; a list of workers waits only 1 s. */
+ * or that stays silent for 3 s; the first two wait only 1 s. */
 #ifndef SERVER_DISPATCH_QUESTIONS_H
 #define SERVER_DISPATCH_QUESTIONS_H
 

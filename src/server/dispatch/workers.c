@@ -1,6 +1,7 @@
 /* workers.c - implements workers.h, and the calls of front/groups.h that act for one worker. */
 #include "server/dispatch/workers.h"
 
+#include "base/printable.h"
 #include "core/topics/filter_cover.h"
 #include "front/access.h"
 #include "front/hook_group.h"
@@ -47,19 +48,42 @@ read_text(struct str *s, char *to, size_t bytes)
 
 /* ---- lists ---- */
 
-void
-workers_set_name(struct conn *c)
+enum { IDENTITY_BYTES = USER_NAME_BYTES_MAX + 1 + ENDPOINT_TEXT_BYTES };
+
+static void
+write_identity(struct conn *c, char name[IDENTITY_BYTES])
 {
-    char            name[USER_NAME_BYTES_MAX + 1 + ENDPOINT_TEXT_BYTES];
     char            address[ENDPOINT_TEXT_BYTES];
     struct endpoint from;
     sock_remote(c->sock, &from);
     endpoint_text(&from, address);
     if (conn_is_anonymous(c))
-        snprintf(name, sizeof name, "%s", address);
+        snprintf(name, IDENTITY_BYTES, "%s", address);
     else
-        snprintf(name, sizeof name, "%.*s@%s", STR_ARG(conn_user(c)), address);
+        snprintf(name, IDENTITY_BYTES, "%.*s@%s", STR_ARG(conn_user(c)), address);
+}
+
+void
+workers_set_name(struct conn *c)
+{
+    char name[IDENTITY_BYTES];
+    write_identity(c, name);
     groups_name_worker(server_groups(c->server), pool_handle(c), str_of(name));
+}
+
+/* A worker may claim any name, so that is cut until the user and the address fit behind it. */
+void
+server_group_name_worker(struct conn *c, struct str name)
+{
+    char identity[IDENTITY_BYTES], own[GROUP_WORKER_BYTES];
+    char both[sizeof own + sizeof identity + sizeof " ()"];
+    if (name.n == 0)
+        return;
+    write_identity(c, identity);
+    size_t used = strlen(identity) + strlen(" ()");
+    printable_copy(name, own, used + sizeof "..." < sizeof own ? sizeof own - used : sizeof "...");
+    snprintf(both, sizeof both, "%s (%s)", own, identity);
+    groups_name_worker(server_groups(c->server), pool_handle(c), str_of(both));
 }
 
 static void

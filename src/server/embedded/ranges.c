@@ -50,6 +50,7 @@ struct wanted_topics {
     struct readable       readable;
     struct range_visitor *visitor;
     struct str            literal[FILTERS_MAX];
+    bool                  has_every_topic;
 };
 
 struct range_job {
@@ -97,7 +98,8 @@ static bool
 is_wanted(const void *ctx, struct str topic)
 {
     const struct wanted_topics *t = ctx;
-    return filters_match(t->asked, topic) && readable_has(&t->readable, topic) &&
+    return (t->has_every_topic || filters_match(t->asked, topic)) &&
+           readable_has(&t->readable, topic) &&
            (!t->visitor->wants_topic || t->visitor->wants_topic(t->visitor, topic));
 }
 
@@ -433,7 +435,7 @@ choose_topics(struct range_job *job, const struct conn *c)
     bool                  may_read_all = true;
     t->asked                           = filters_new(job->range.filter, job->range.filter_count);
     for (uint32_t i = 0; i < t->asked->count; i++) {
-        if (conn_may_read_all(c, t->asked->at[i]))
+        if (job->range.ignores_rights || conn_may_read_all(c, t->asked->at[i]))
             t->literal[read->literal_count++] = t->asked->at[i];
         else
             may_read_all = false;
@@ -441,12 +443,13 @@ choose_topics(struct range_job *job, const struct conn *c)
     if (!may_read_all)
         t->readable = (job->range.is_for_writer ? rights_share_publishing : rights_share_reading)(
             c, t->asked->at, t->asked->count);
-    t->visitor        = job->visitor;
-    read->want        = is_wanted;
-    read->want_ctx    = t;
-    read->literal     = t->asked->wild_count == 0 ? t->literal : NULL;
-    job->topics       = t;
-    job->range.filter = t->asked->at;
+    t->visitor         = job->visitor;
+    t->has_every_topic = job->range.has_every_topic;
+    read->want         = is_wanted;
+    read->want_ctx     = t;
+    read->literal      = t->asked->wild_count == 0 ? t->literal : NULL;
+    job->topics        = t;
+    job->range.filter  = t->asked->at;
 
     job->rights_version = rights_reading_version(c, job->range.filter, job->range.filter_count);
 }

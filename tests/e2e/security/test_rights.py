@@ -441,6 +441,25 @@ def control_group(scene, verb):
     return client.call("POST", f"/groups/{scene.group}/{verb}?start=1h")[0] == 200
 
 
+@row("HTTP GET /groups/{name}", SUBSCRIBE, path="/groups/{group}/jobs")
+@row("HTTP GET /groups/{name}", SUBSCRIBE, path="/groups/{group}/jobs/ID")
+@row("HTTP GET /messages/{id}", SUBSCRIBE, path="/messages/ID")
+def show_job(scene, path):
+    leased = scene.lease_message()
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", scene.fill(path).replace("ID", leased))[1])
+
+
+@row("HTTP POST /groups/{name}", SUBSCRIBE)
+def cancel_job(scene):
+    leased = scene.lease_message()
+    client = scene.http()
+    yield
+    client.call("POST", f"/groups/{scene.group}/cancel?id={leased}")
+    return ask(scene.broker, "GET", f"/groups/{scene.group}/jobs/{leased}").json()["state"] == "settled"
+
+
 @row("HTTP DELETE /groups/{name}", SUBSCRIBE)
 def remove_group(scene):
     scene.make_group()

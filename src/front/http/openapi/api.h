@@ -51,7 +51,7 @@ struct api_operation {
     /* These replace the route's path and help.  OpenAPI forbids two paths that differ only in the
      * name between the braces. */
     const char               *path, *summary;
-    const char               *path_help;          /* describes the path's parameter */
+    const char               *path_help;          /* describes the path's first parameter */
     const struct http_params *query, *more_query; /* the tables that the handler reads */
     const char *only; /* the names that this operation uses, with commas; NULL means all */
     const struct api_field   *headers;

@@ -267,8 +267,8 @@ write_call(struct json_writer *w, const struct call *call)
     for (; brace; brace = strchr(brace + 1, '{')) {
         char name[32];
         snprintf(name, sizeof name, "%.*s", (int)strcspn(brace + 1, "}"), brace + 1);
-        write_parameters(w, "path",
-                         API_FIELDS({name, "string", o->path_help ? o->path_help : name}));
+        bool has_help = o->path_help && brace == strchr(call->path, '{');
+        write_parameters(w, "path", API_FIELDS({name, "string", has_help ? o->path_help : name}));
     }
     write_query(w, o, o->query);
     write_query(w, o, o->more_query);

@@ -2,6 +2,7 @@
 #include "front/http/openapi/api.h"
 
 #include "front/http/http.h"
+#include "front/http/jobs/jobs.h"
 
 #define GROUP "the name of the work group"
 
@@ -229,6 +230,12 @@ const struct api_operation api_operations[] = {
         .answers   = JSON_ANSWER("the message is cancelled", "Cancelled"),
     },
     {
+        .route     = "GET /messages/{id}",
+        .id        = "readMessage",
+        .path_help = "the id of the message",
+        .answers   = JSON_ANSWER("the message", "Message"),
+    },
+    {
         .route   = "GET /groups",
         .id      = "listGroups",
         .answers = JSON_ANSWER("the groups that the user may read", "GroupList"),
@@ -238,6 +245,31 @@ const struct api_operation api_operations[] = {
         .id        = "showGroup",
         .path_help = GROUP,
         .answers   = JSON_ANSWER("the group", "Group"),
+    },
+    {
+        .route     = "GET /groups/{name}",
+        .id        = "listJobs",
+        .path      = "/groups/{name}/jobs",
+        .summary   = "a page of the group's jobs",
+        .path_help = GROUP,
+        .query     = &http_jobs_params,
+        .answers   = JSON_ANSWER("the jobs", "JobList"),
+    },
+    {
+        .route     = "GET /groups/{name}",
+        .id        = "showJob",
+        .path      = "/groups/{name}/jobs/{id}",
+        .summary   = "one job, with its state",
+        .path_help = GROUP,
+        .answers   = JSON_ANSWER("the job", "Job"),
+    },
+    {
+        .route     = "GET /groups/{name}",
+        .id        = "showGroupRates",
+        .path      = "/groups/{name}/rates",
+        .summary   = "the backlog and the results of the last hour",
+        .path_help = GROUP,
+        .answers   = JSON_ANSWER("the figures of all brokers", "GroupRates"),
     },
     {
         .route     = "POST /groups/{name}",
@@ -295,12 +327,50 @@ const struct api_operation api_operations[] = {
     },
     {
         .route     = "POST /groups/{name}",
+        .id        = "discardDeadLetters",
+        .path      = "/groups/{name}/discard-dead",
+        .summary   = "discard the present dead letters",
+        .path_help = GROUP,
+        .answers   = JSON_ANSWER("the letters no longer count as dead", "Discarded"),
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "cancelJobs",
+        .path      = "/groups/{name}/cancel",
+        .summary   = "cancel unfinished jobs",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "id",
+        .answers   = JSON_ANSWER("the changes are on disk", "JobsChanged"),
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "retryJobs",
+        .path      = "/groups/{name}/retry",
+        .summary   = "retry failed jobs now, or send their dead letters back",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "id",
+        .answers   = JSON_ANSWER("the changes are on disk", "JobsChanged"),
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "discardJobs",
+        .path      = "/groups/{name}/discard",
+        .summary   = "discard the dead letters of chosen jobs",
+        .path_help = GROUP,
+        .query     = &http_group_call_params,
+        .only      = "id",
+        .answers   = JSON_ANSWER("the changes are on disk", "JobsChanged"),
+    },
+    {
+        .route     = "POST /groups/{name}",
         .id        = "takeMessages",
         .path      = "/groups/{name}/take",
         .summary   = "wait for messages, and lease them",
         .path_help = GROUP,
         .query     = &http_group_call_params,
-        .only      = "limit,wait,hold,grace,own_address",
+        .only      = "limit,wait,hold,grace,own_address,worker",
         .answers   = take_answers,
     },
     {

@@ -289,6 +289,7 @@ static const struct api_field group_warning[] = {
     {"dead?", "integer", "dead letters that nobody has retried"}, \
     {"removed?", "integer", "messages that retention, expiry or a deletion has taken"}, \
     {"dead_removed?", "integer", "dead letters that were removed before a retry"}, \
+    {"newest_dead?", "time", "when the last job has died, while there are dead letters"}, \
     {"oldest?", "time|null", "when the oldest unfinished message was published"}, \
     {"counting?", "boolean", "present while the counts may still be too low"}, \
     {"warnings?", "GroupWarning[]", ""}
@@ -353,6 +354,82 @@ static const struct api_field group_defined[] = {
     {"new", "boolean", "false if the group existed before"},
     {"only_topic?", "string",
      "the group's one filter, if the request's further topics were ignored"},
+    {0},
+};
+
+#define JOB_STATE "'waiting'|'leased'|'retrying'|'dead'|'settled'"
+#define PARTIAL_HELP "present if a reachable broker has not answered, or runs 0.5.0 or earlier"
+
+static const struct api_field job[] = {
+    {"id", "string", ""},
+    {"state", JOB_STATE, "a settled job is finished, cancelled, discarded, sent back or skipped"},
+    {"topic", "string", ""},
+    {"time", "time", "when the job was published"},
+    {"lamport", "integer", "the Lamport time of the job, or of its dead letter"},
+    {"origin", "string", "the broker that accepted the job, or its dead letter"},
+    {"type?", "string", "the Content-Type of the body"},
+    {"encoding?", "string", "how the body is compressed"},
+    {"meta?", "pairs", "names and values that were published with the job"},
+    {"retain?", "boolean", "as in a message"},
+    {"outranked?", "boolean", "as in a message"},
+    {"sender?", "string", "as in a message"},
+    {"key_hash?", "string", "as in a message"},
+    {"late?", "boolean", "as in a message"},
+    {"body?", "string", "the body, if it is UTF-8"},
+    {"body_base64?", "string", "the body, if it is not UTF-8"},
+    {"whole_bytes?", "integer", "the size of a body that was cut"},
+    {"attempt?", "integer", "how many attempts have begun"},
+    {"worker?", "string", "the worker that holds the job, or at which it has last failed"},
+    {"broker?", "string", "the broker of that worker"},
+    {"leased_at?", "time", "when the running attempt began"},
+    {"lease_ends?", "time", "when its lease expires, unless the worker extends it"},
+    {"next_attempt?", "time", "the earliest time for the next attempt"},
+    {"reason?", "string", "why the last attempt has failed"},
+    {"failed_at?", "time", "when it has failed"},
+    {"letter_id?", "string", "the id of the job's dead letter"},
+    {"retry_of?", "string", "the id of the dead job from whose letter this one has come"},
+    {"partial?", "boolean", PARTIAL_HELP},
+    {0},
+};
+
+static const struct api_field job_list[] = {
+    {"jobs", "Job[]", ""},
+    {"next?", "string", "the parameter page for further jobs; this page may be empty"},
+    {"partial?", "boolean", PARTIAL_HELP},
+    {0},
+};
+
+static const struct api_field job_change[] = {
+    {"id", "string", ""},
+    {"was", JOB_STATE, "the job's state before the call"},
+    {"changed", "boolean", "false if that state does not suit the call"},
+    {"new_id?", "string", "the id under which a dead letter has returned to the group"},
+    {0},
+};
+
+static const struct api_field jobs_changed[] = {
+    {"jobs", "JobChange[]", "in the order of the request"},
+    {"changed", "integer", "how many of them have changed"},
+    {0},
+};
+
+static const struct api_field discarded[] = {
+    {"discarded", "integer", "the number of dead letters"},
+    {0},
+};
+
+static const struct api_field group_step[] = {
+    {"finished", "integer", "jobs that workers have finished during this step"},
+    {"failed", "integer", "attempts that have failed during this step"},
+    {"backlog?", "integer", "unfinished jobs at its end, if they were counted"},
+    {0},
+};
+
+static const struct api_field group_rates[] = {
+    {"step_ms", "integer", "the length of each step"},
+    {"time", "time", "now, which lies within the last step"},
+    {"steps", "GroupStep[]", "up to an hour, the oldest step first"},
+    {"partial?", "boolean", PARTIAL_HELP},
     {0},
 };
 
@@ -722,6 +799,13 @@ const struct api_schema api_schemas[] = {
     {"GroupPaused", group_paused},
     {"GroupRewound", group_rewound},
     {"GroupDefined", group_defined},
+    {"GroupStep", group_step},
+    {"GroupRates", group_rates},
+    {"Job", job},
+    {"JobList", job_list},
+    {"JobChange", job_change},
+    {"JobsChanged", jobs_changed},
+    {"Discarded", discarded},
     {"Taken", taken},
     {"Settled", settled},
     {"Identity", identity},

@@ -1,0 +1,27 @@
+/* http_message.h - reads one message by its id, for GET /messages/{id} and for the calls of jobs.
+ */
+#ifndef FRONT_HTTP_HTTP_MESSAGE_H
+#define FRONT_HTTP_HTTP_MESSAGE_H
+
+#include "front/http/http.h"
+
+#define HTTP_ID_FORM "the id of a message, such as 5f0c6a1b2d3e4f50-4"
+
+/* Returns a copy of the message, with at most `body_bytes` of its body.  The caller drops its blob.
+ */
+struct entry http_message_copy(const struct entry *e, size_t body_bytes);
+
+/* `e` is borrowed, but has a blob.  It is NULL if the log has no such message for clients. */
+typedef void http_message_found(struct conn *c, const struct entry *e);
+
+/* Calls found() in a later turn, unless the connection closes, or the request is answered with an
+ * error.  That answer may come inside this call.  The caller checks the client's rights. */
+void http_message_read(struct conn *c, struct mark id, http_message_found *found);
+
+/* A client may have got an id from another broker a moment ago.  Returns true if a handler should
+ * return BUSY, because such a message is on its way to this broker.  The wait ends after a second.
+ */
+bool http_message_is_awaited(struct conn *c, struct http_conn *h, const struct mark *id,
+                             uint32_t count);
+
+#endif
