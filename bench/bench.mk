@@ -85,9 +85,10 @@ bench-hooks: $(BUILD)/hearsay
 	bench/automation/hooks --build $(BUILD) $(BENCH)
 .PHONY: bench-hooks
 
-#   make bench-groups          the memory that a long backlog and a stuck message take
+#   make bench-groups          the memory that a long backlog and a stuck message take, and the time for a page of jobs
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
 	bench/groups/run --build $(BUILD)
+	bench/groups/pages --build $(BUILD)
 
 #: make bench-clients       the clients for JavaScript and Python, beside nats.js and redis-py
 .PHONY: bench-clients
@@ -132,7 +133,7 @@ bench-check bench-check-record: $(BUILD)/bench/instructions/paths
 #: make bench-readings      the size and the speed of the statistics, beside InfluxDB and VictoriaMetrics
 #: make bench-alarms        what alarms and republishing cost
 #: make bench-hooks         how fast a hook posts, and what its backlog costs
-#: make bench-groups        the memory that work groups take
+#: make bench-groups        the memory that work groups take, and the time for a page of jobs
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own
 #: make bench-goals         goals in seconds, such as 5 ms for a turn of the loop

@@ -53,6 +53,13 @@ change_of(struct conn *c)
     return ((struct http_conn *)conn_state(c))->call_state;
 }
 
+/* The callbacks of the server must not publish, so the timer takes the next step. */
+static void
+continue_soon(struct conn *c)
+{
+    http_set_timer(c, conn_state(c), HTTP_TIMER_POLL, server_now(conn_server(c)));
+}
+
 /* ---- decisions ---- */
 
 /* A hook settles its own jobs, and an order would disturb its sequence. */
@@ -132,8 +139,6 @@ on_change_spread(struct conn *c, const struct group_answers *answers)
 }
 
 /* ---- the stages.  Each returns the result of its publish, or NOTFOUND if it is complete. ---- */
-
-static void continue_soon(struct conn *c);
 
 static enum err
 open_ledger(struct conn *c, const struct job_change *call, const struct group *g)
@@ -247,13 +252,6 @@ run_stage(struct conn *c, struct job_change *call, struct group *g)
 }
 
 /* ---- events ---- */
-
-/* The callbacks of the server must not publish, so the timer takes the next step. */
-static void
-continue_soon(struct conn *c)
-{
-    http_set_timer(c, conn_state(c), HTTP_TIMER_POLL, server_now(conn_server(c)));
-}
 
 static void
 reply_failure(struct conn *c, enum err e)
@@ -379,18 +377,18 @@ enum err
 http_change_jobs(struct conn *c, struct http_conn *h, struct str verb,
                  const struct group_request *request)
 {
-    static const enum group_purpose purpose[JOB_VERBS] = {[JOB_CANCEL]  = GROUP_TO_CONTROL,
-                                                          [JOB_RETRY]   = GROUP_TO_RETRY,
-                                                          [JOB_DISCARD] = GROUP_TO_DISCARD};
-    struct group_refusal            refusal;
-    const struct group             *g =
-        group_request_find(c, request->name, purpose[find_verb(verb)], &refusal);
+    const enum job_verb      wanted  = find_verb(verb);
+    const enum group_purpose purpose = wanted == JOB_RETRY     ? GROUP_TO_RETRY
+                                       : wanted == JOB_DISCARD ? GROUP_TO_DISCARD
+                                                               : GROUP_TO_CONTROL;
+    struct group_refusal     refusal;
+    const struct group      *g = group_request_find(c, request->name, purpose, &refusal);
     if (!g)
         return http_refuse_group_call(c, h, &refusal);
     struct job_change *call = mem_new(sizeof *call);
     h->call                 = &change_call;
     h->call_state           = call;
-    call->verb              = find_verb(verb);
+    call->verb              = wanted;
     call->search            = (struct job_search){.needs_all_letters = call->verb != JOB_CANCEL,
                                                   .is_exclusive      = call->verb == JOB_RETRY,
                                                   .done              = on_jobs_found};
