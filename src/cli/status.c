@@ -233,6 +233,28 @@ put_ill_members(const struct view *all)
     }
 }
 
+/* The broker names the members' versions only while they differ. */
+static void
+put_versions(const struct view *all)
+{
+    struct json_value item;
+    struct view       member;
+    struct str        rest  = view_items(view_get(all, "members"));
+    const char       *title = "versions";
+    while (view_next(&rest, &item) && view_open(&member, item.raw)) {
+        const struct json_value *version = view_get(&member, "version");
+        if (!version)
+            continue;
+        printf("%-13s", title);
+        put("%.*s", view_get(&member, "address"));
+        if (version->kind == JSON_KIND_STRING)
+            put(" runs %.*s\n", version);
+        else
+            puts(" has not shown its version");
+        title = "";
+    }
+}
+
 static const struct table_column stream_column[] = {
     {.key = "name", .title = "STREAM"},
     {.key = "up", .title = "UP", .bad = "no"},
@@ -295,6 +317,7 @@ put_head(const struct view *all)
     if (open_engine(all, &engine)) {
         putchar('\n');
         put_warning(all);
+        put_versions(all);
         put_engine(&engine);
         put_mqtt(all);
         put_io_uring(all);
@@ -303,6 +326,7 @@ put_head(const struct view *all)
     put(", disk %.*s\n", view_get(all, "disk"));
     put_warning(all);
     put_ill_members(all);
+    put_versions(all);
     printf("coordinator  ");
     put_member(all, "coordinator", "none yet");
     put(", epoch %.*s\n", view_get(all, "epoch"));

@@ -9,7 +9,15 @@
 
 #include "core/types/types_release.h"
 
+struct cluster_member;
 struct server;
+
+/* Returns the release that the member runs, or ran when it was last seen.  It is RELEASE_UNKNOWN if
+ * this broker has neither met the member nor a record of it. */
+enum release_number server_member_release(const struct server *s, const struct cluster_member *m);
+/* Returns the name of that release for people, such as "0.5.0", or "" if it is unknown.  Brokers
+ * tell each other only what they can do, so 0.5.1 would be named "0.5.0" as well. */
+const char *server_member_version(const struct server *s, const struct cluster_member *m);
 
 /* Returns NULL if all members run the release `needed` or a later one.  Otherwise it returns an
  * error message that names the first member that is or may be older, and says what to do.  The

@@ -121,6 +121,17 @@ list_brokers(const struct server *s, uint32_t *count)
     return member;
 }
 
+static enum release_number
+find_release(const struct server *s, uint64_t nonce)
+{
+    const struct process *p = js_find_process(s->jetstream, nonce);
+    if (!p)
+        return RELEASE_UNKNOWN;
+    if (p->release < RELEASE_0_4_0)
+        return RELEASE_0_4_0;
+    return p->release < RELEASE_OWN ? (enum release_number)p->release : RELEASE_OWN;
+}
+
 static struct addr
 get_frame_address(const struct cluster_member *m)
 {
@@ -216,6 +227,7 @@ const struct services jetstream_services = {
     .fetch_close       = js_fetch_close,
     .list_brokers      = list_brokers,
     .find_older_broker = js_find_older_broker,
+    .find_release      = find_release,
     .frame_address     = get_frame_address,
     .send_frame        = js_send_frame,
     .coordination      = get_coordination,

@@ -64,6 +64,9 @@ struct services {
     /* Returns the listening address of a running broker that has not shown the release `needed`
      * or a later one, or NULL.  The embedded engine has no such function (sections/older.h). */
     const struct addr *(*find_older_broker)(const struct server *s, enum release_number needed);
+    /* Returns the release of another process, with RELEASE_0_4_0 for all earlier ones as well. Only
+     * an engine with partners has this function. */
+    enum release_number (*find_release)(const struct server *s, uint64_t nonce);
     /* Sends a frame to another broker, which may never get it.  Returns false without a route. */
     bool (*send_frame)(struct server *s, const struct addr *to, struct str text);
     void (*coordination)(const struct server *s, struct coordination *out);

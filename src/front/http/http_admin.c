@@ -7,6 +7,7 @@
 #include "front/connectors.h"
 #include "front/group_report.h"
 #include "front/rates.h"
+#include "front/releases.h"
 #include "front/reload.h"
 #include "front/render.h"
 #include "front/layer.h"
@@ -68,9 +69,21 @@ links(struct buf *out, const struct cluster_view *v, uint32_t who)
     render(out, STR("]"));
 }
 
-static void
-members(struct buf *out, const struct cluster_view *v)
+static bool
+has_mixed_releases(const struct server *s, const struct cluster_view *v)
 {
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        enum release_number release = server_member_release(s, &v->member[i]);
+        if (release != RELEASE_UNKNOWN && release != RELEASE_OWN)
+            return true;
+    }
+    return false;
+}
+
+static void
+members(struct buf *out, const struct server *s, const struct cluster_view *v)
+{
+    bool names_versions = has_mixed_releases(s, v);
     render_key(out, "members");
     render(out, STR("["));
     for (uint32_t i = 0; i < v->member_count; i++) {
@@ -89,6 +102,8 @@ members(struct buf *out, const struct cluster_view *v)
         number_or_null(out, "lag", m->lag);
         number_or_null(out, "heard_ms", m->heard_ms);
         render_string(out, "health", str_of(cluster_member_health(m)));
+        if (names_versions)
+            render_string_or_null(out, "version", str_of(server_member_version(s, m)));
         render(out, STR("}"));
     }
     render(out, STR("]"));
@@ -181,7 +196,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     render_count(out, "lamport", v.lamport);
     render_count(out, "stamp", v.stamp);
     coordinator(out, &v);
-    members(out, &v);
+    members(out, s, &v);
     heads(out, server_vector(s));
     render_count(out, "lack", v.lack);
     render_count(out, "retained", server_totals(s).retained);

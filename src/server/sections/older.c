@@ -122,6 +122,26 @@ find_release(const struct server *s, uint8_t slot)
     return !m->linked && recalled != RELEASE_UNKNOWN && recalled < met ? recalled : met;
 }
 
+enum release_number
+server_member_release(const struct server *s, const struct cluster_member *m)
+{
+    if (m->self)
+        return RELEASE_OWN;
+    if (!server_broker(s))
+        return server_services(s)->find_release(s, m->nonce);
+    int slot = roster_find(broker_roster(server_broker(s)), &m->addr);
+    return slot < 0 ? RELEASE_UNKNOWN : find_release(s, (uint8_t)slot);
+}
+
+const char *
+server_member_version(const struct server *s, const struct cluster_member *m)
+{
+    enum release_number release = server_member_release(s, m);
+    if (release == RELEASE_0_4_0 && !server_broker(s))
+        return "0.4.0 or earlier";
+    return release == RELEASE_UNKNOWN ? "" : releases[release].name;
+}
+
 static const char *
 describe_member(const struct server *s, const struct roster_member *m, enum release_number release,
                 enum release_number needed)
