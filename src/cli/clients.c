@@ -1,5 +1,5 @@
-/* `hearsay clients`: lists the MQTT clients and the refusals of all brokers, or disconnects a
- * client. */
+/* `hearsay clients`: lists the MQTT clients, the programs or the refusals of all brokers, or
+ * disconnects a client. */
 #include "cli/cli.h"
 
 #include "base/mem.h"
@@ -18,8 +18,11 @@ static const struct option_row rows[] = {
     CLI_ADMIN_ROWS,
     {"ended", OPTION_FLAG, NULL, "",
      "also list clients whose sessions have ended, as a search does"},
+    {"programs", OPTION_FLAG, NULL, "",
+     "list the clients of HTTP and JSON sockets instead; flag only"},
     {"sort", OPTION_TEXT, NULL, "messages|bytes",
-     "show each client's publish rate, and list the busiest first"},
+     "show each client's publish rate, and list the busiest first; with --programs, also reads or "
+     "lag"},
     {"json", OPTION_FLAG, NULL, "", "print one JSON object per line"},
 };
 static const struct command_line usage = {
@@ -33,6 +36,7 @@ static const struct command_line usage = {
                 "admin role.",
     .examples = "  hearsay clients 192.168.1.\n"
                 "  hearsay clients --sort bytes\n"
+                "  hearsay clients --programs --sort lag\n"
                 "  hearsay clients refused plug\n"
                 "  hearsay clients kick plug-7\n",
     CLI_ROWS(rows),
@@ -267,6 +271,58 @@ list_clients(struct hearsay *h, const struct options *o, const char *search)
     return code < 0 ? cli_finish(NAME) : code;
 }
 
+/* ---- programs ---- */
+
+static const struct table_column program_column[] = {
+    {.key = "user", .title = "USER"},
+    {.key = "address", .title = "ADDRESS"},
+    {.key = "protocol", .title = "PROTOCOL"},
+    {.key = "broker", .title = "BROKER"},
+    {.key = "connections", .title = "CONNECTIONS", .right = true},
+    {.key = "messages_per_second", .title = "MESSAGES/S", .right = true},
+    {.key = "bytes_per_second", .title = "BYTES/S", .right = true},
+    {.key = "reads_per_second", .title = "READS/S", .right = true},
+    {.key = "lag_ms", .title = "LAG (MS)", .right = true},
+    {.key = "idle_ms", .title = "ACTIVE", .ago = true},
+};
+
+static int
+list_programs(struct hearsay *h, const struct options *o, const char *search)
+{
+    const char *sort = options_is_typed(o, "sort") ? options_text(o, "sort") : "messages";
+    if (strcmp(sort, "messages") != 0 && strcmp(sort, "bytes") != 0 && strcmp(sort, "reads") != 0 &&
+        strcmp(sort, "lag") != 0) {
+        cli_sayf(o, "--sort takes messages, bytes, reads or lag, not '%s'\n", sort);
+        return EXIT_USAGE;
+    }
+    const struct hearsay_pair query[] = {
+        {"all", "1"}, {"limit", "1000"}, {"search", search}, {"sort", sort}};
+    const char         *body = NULL;
+    size_t              bytes, count;
+    struct view         answer;
+    enum hearsay_status status =
+        hearsay_get(h, "/programs", query, sizeof query / sizeof *query, &body, &bytes);
+    bool is_older = status == HEARSAY_REFUSED && hearsay_http_status(h) == 404;
+    int  code     = open_answer(h, is_older ? HEARSAY_OK : status, is_older ? "" : body, &answer);
+    if (code >= 0)
+        return code;
+    struct str  items = view_items(view_get(&answer, "programs"));
+    struct str *item  = split_items(items, &count);
+    if (options_flag(o, "json"))
+        for (size_t i = 0; i < count; i++)
+            printf("%.*s\n", STR_ARG(item[i]));
+    else if (count > 0)
+        table_print(items, program_column, sizeof program_column / sizeof *program_column);
+    else
+        fprintf(stderr, "no program was found; a broker forgets those that are idle for 5 min\n");
+    mem_free(item);
+    if (view_count(&answer, "total") > count)
+        fprintf(stderr, "these are the first %zu of %llu programs; search for the others\n", count,
+                (unsigned long long)view_count(&answer, "total"));
+    warn_of_missing(&answer);
+    return cli_finish(NAME);
+}
+
 /* ---- refusals ---- */
 
 /* Prints the broker's host with the port to which the client had connected.  The main port stands
@@ -380,6 +436,11 @@ cli_clients(int argc, char **argv)
             first);
         return EXIT_USAGE;
     }
+    bool wants_programs = options_is_typed(&o, "programs") && options_flag(&o, "programs");
+    if (wants_programs && (kicks || is_refused || options_is_typed(&o, "ended"))) {
+        cli_sayf(&o, "--programs only lists programs: leave out kick, end, refused and --ended\n");
+        return EXIT_USAGE;
+    }
     struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;
@@ -387,6 +448,8 @@ cli_clients(int argc, char **argv)
         code = kick_client(h, &o, text, ends);
     else if (is_refused)
         code = list_refusals(h, &o, text);
+    else if (wants_programs)
+        code = list_programs(h, &o, is_list ? text : first);
     else
         code = list_clients(h, &o, is_list ? text : first);
     hearsay_close(h);

@@ -34,7 +34,8 @@ inquiry_get(struct str *from, struct inquiry *q)
     return varint_take(from, &q->kind) && varint_take(from, &q->flags) &&
            varint_take(from, &q->limit) && varint_take(from, &q->from) &&
            varint_take_text(from, &q->text) && varint_take_text(from, &q->admin) &&
-           q->kind >= INQUIRY_SESSIONS && q->kind <= INQUIRY_UNDO && q->limit <= INQUIRY_ROWS_MAX;
+           q->kind >= INQUIRY_SESSIONS && q->kind <= INQUIRY_PROGRAMS &&
+           q->limit <= INQUIRY_ROWS_MAX;
 }
 
 bool

@@ -30,7 +30,9 @@ enum inquiry_kind {
     INQUIRY_END,
     INQUIRY_DELETION, /* `text` is a record's body, and the only row is a layer's preview */
     INQUIRY_UNDO,     /* likewise, for an undo */
+    INQUIRY_PROGRAMS, /* `from` is an enum program_order */
 };
+enum program_order { PROGRAMS_BY_MESSAGES, PROGRAMS_BY_BYTES, PROGRAMS_BY_READS, PROGRAMS_BY_LAG };
 enum inquiry_flag {
     INQUIRY_ALL   = 1, /* ask all members, and not only this broker */
     INQUIRY_EXACT = 2, /* `text` is a whole client id, and not something to search for */
@@ -48,13 +50,13 @@ struct inquiry {
 };
 
 struct inquiry_row {
-    uint64_t   order;   /* the position after this session, or the time of this refusal */
+    uint64_t   order;   /* a session's next position, a refusal's time, or a program's figure */
     struct str object;  /* a JSON object with at least one member */
     struct str filters; /* each ends with a newline; the asking broker applies its user's rights */
 };
 
 struct inquiry_answer {
-    uint64_t   result; /* the number of sessions, or an enum kick_result */
+    uint64_t   result; /* the number of sessions or programs, or an enum kick_result */
     uint64_t   next;   /* the position at which the list continues; 0 at its end */
     struct buf rows;
 };
@@ -91,6 +93,8 @@ enum err mqtt_answer_stored(struct server *server, const struct inquiry *q,
                             const struct store_reply *stored, struct inquiry_answer *a);
 void     refusals_answer(const struct server *s, const struct conn *reader, const struct inquiry *q,
                          struct inquiry_answer *a);
+/* Lists the clients of HTTP and of JSON sockets, the highest figure first. */
+void programs_answer(struct server *s, const struct inquiry *q, struct inquiry_answer *a);
 
 /* Returns true if `text` contains q->text, whatever the case of its ASCII letters.  Only the first
  * 256 bytes of `text` are searched. */

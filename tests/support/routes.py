@@ -58,6 +58,7 @@ ASKED = {
     "DELETE /cluster/{member}": ("/cluster/127.0.0.1:1", "", None, 404),
     "GET /sessions": ("/sessions", "", None, 200),
     "DELETE /sessions/{id}": ("/sessions/nobody", "", None, 404),
+    "GET /programs": ("/programs?search=nobody-at-all", "", None, 200),
     "GET /refusals": ("/refusals?search=nobody-at-all", "", None, 200),
     "GET /sizes": ("/sizes", "", None, 200),
     "GET /config": ("/config", "", None, 200),

@@ -1,5 +1,6 @@
-/* http_sessions.c - the routes about clients: GET /sessions, DELETE /sessions/{id} and
- * GET /refusals.  Each turns its request into an inquiry (front/inquiry.h), and joins the answers.
+/* http_sessions.c - the routes about clients: GET /sessions, DELETE /sessions/{id}, GET /programs
+ * and GET /refusals.  Each turns its request into an inquiry (front/inquiry.h), and joins the
+ * answers.
  *
  * The list of sessions goes through the brokers one after another, in parts of `limit` sessions.  A
  * part that is not the last has a number in "next", which the client passes as ?from=. */
@@ -39,6 +40,16 @@ static const struct http_param refusal_rows[] = {
                           .is_single = true, .has_near_misses = true),
     [ALL]    = HTTP_PARAM("all", FLAG, "1 asks all brokers"),
 };
+enum { SORT = ALL + 1 };
+static const struct http_param program_rows[] = {
+    [LIMIT]  = HTTP_PARAM("limit", NUMBER, "the most programs; 100 by default", .min = 1,
+                          .max = INQUIRY_ROWS_MAX, .preset = 100, .has_near_misses = true),
+    [SEARCH] = HTTP_PARAM("search", NAME, "any part of a user, address or protocol",
+                          .is_single = true, .has_near_misses = true),
+    [ALL]    = HTTP_PARAM("all", FLAG, "1 asks all brokers"),
+    [SORT]   = HTTP_PARAM("sort", NAME, "messages (the default), bytes, reads or lag",
+                          .is_single = true, .has_near_misses = true),
+};
 enum { END };
 static const struct http_param kick_rows[] = {
     [END] = HTTP_PARAM("end", FLAG, "1 also ends the session", .is_single = true,
@@ -48,6 +59,8 @@ const struct http_params http_sessions_params = {
     HTTP_ROWS(session_rows), .bad_escape = {400, "bad_parameter", HTTP_BAD_ESCAPE}};
 const struct http_params http_refusals_params = {
     HTTP_ROWS(refusal_rows), .bad_escape = {400, "bad_parameter", HTTP_BAD_ESCAPE}};
+const struct http_params http_programs_params = {
+    HTTP_ROWS(program_rows), .bad_escape = {400, "bad_parameter", HTTP_BAD_ESCAPE}};
 const struct http_params http_kick_params = {HTTP_ROWS(kick_rows)};
 
 static enum err
@@ -230,14 +243,13 @@ http_sessions(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return start_search(c, h, &q, &a.value[is_exact ? CLIENT : SEARCH], on_sessions);
 }
 
-/* ---- GET /refusals ---- */
+/* ---- GET /refusals and GET /programs ---- */
 
-/* Merges the brokers' lists, each of which has its newest refusal first. */
+/* Merges the brokers' lists, each of which has its highest `order` first, and ends the array. */
 static void
-on_refusals(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
-            uint32_t count)
+merge_rows(struct buf *out, const struct inquiry *q, const struct inquired_broker *broker,
+           uint32_t count)
 {
-    struct buf         *out      = begin_answer(c, STR("{\"refusals\":["));
     struct str         *rest     = mem_new(count * sizeof *rest);
     struct inquiry_row *head     = mem_new(count * sizeof *head);
     bool               *has_head = mem_new(count * sizeof *has_head);
@@ -246,20 +258,27 @@ on_refusals(struct conn *c, const struct inquiry *q, const struct inquired_broke
         has_head[i] = inquiry_get_row(&rest[i], &head[i]);
     }
     for (uint64_t listed = 0; listed < q->limit; listed++) {
-        uint32_t newest = count;
+        uint32_t highest = count;
         for (uint32_t i = 0; i < count; i++)
-            if (has_head[i] && (newest == count || head[i].order > head[newest].order))
-                newest = i;
-        if (newest == count)
+            if (has_head[i] && (highest == count || head[i].order > head[highest].order))
+                highest = i;
+        if (highest == count)
             break;
-        begin_item(out, &head[newest], &broker[newest]);
+        begin_item(out, &head[highest], &broker[highest]);
         render(out, STR("}"));
-        has_head[newest] = inquiry_get_row(&rest[newest], &head[newest]);
+        has_head[highest] = inquiry_get_row(&rest[highest], &head[highest]);
     }
     mem_free(rest);
     mem_free(head);
     mem_free(has_head);
     render(out, STR("]"));
+}
+
+static void
+on_refusals(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
+            uint32_t count)
+{
+    merge_rows(begin_answer(c, STR("{\"refusals\":[")), q, broker, count);
     send_answer(c, q, broker, count);
 }
 
@@ -272,6 +291,37 @@ http_refusals(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct inquiry q = {.kind = INQUIRY_REFUSALS, .limit = a.value[LIMIT].number};
     q.flags          = a.value[ALL].number ? INQUIRY_ALL : 0;
     return start_search(c, h, &q, &a.value[SEARCH], on_refusals);
+}
+
+static void
+on_programs(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
+            uint32_t count)
+{
+    struct buf *out   = begin_answer(c, STR("{\"programs\":["));
+    uint64_t    total = 0;
+    merge_rows(out, q, broker, count);
+    for (uint32_t i = 0; i < count; i++)
+        total += broker[i].answer.result;
+    render_count(out, "total", total);
+    send_answer(c, q, broker, count);
+}
+
+enum err
+http_programs(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    static const char *const order[] = {[PROGRAMS_BY_MESSAGES] = "messages",
+                                        [PROGRAMS_BY_BYTES]    = "bytes",
+                                        [PROGRAMS_BY_READS]    = "reads",
+                                        [PROGRAMS_BY_LAG]      = "lag"};
+    struct http_arguments    a;
+    if (!http_params_read(c, ask, &http_programs_params, &a))
+        return ERR_OK;
+    struct inquiry q = {.kind = INQUIRY_PROGRAMS, .limit = a.value[LIMIT].number};
+    q.flags          = a.value[ALL].number ? INQUIRY_ALL : 0;
+    while (a.value[SORT].text.n > 0 && !str_eq(a.value[SORT].text, str_of(order[q.from])))
+        if (++q.from == sizeof order / sizeof *order)
+            return start_inquiry(c, "sort must be messages, bytes, reads or lag", &q, on_programs);
+    return start_search(c, h, &q, &a.value[SEARCH], on_programs);
 }
 
 /* ---- DELETE /sessions/{id} ---- */

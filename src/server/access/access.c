@@ -159,7 +159,8 @@ set_user(struct conn *c, struct user *u, struct str client)
             may[i] = user_filters(u, (enum user_list)i, client);
     }
     access_drop_user(c);
-    c->user = u;
+    c->program.row = NULL;
+    c->user        = u;
     for (int i = 0; i < USER_LISTS; i++)
         c->may[i] = may[i];
     LIST_EACH(at, &c->subs) /* the previous user's rights no longer apply */

@@ -40,16 +40,38 @@ advance_meter(struct publish_meter *m, struct mono now)
                                           .bytes    = {is_next ? m->bytes[1] : 0}};
 }
 
-struct publish_rate
-conn_publish_rate(const struct conn *c)
+void
+publish_meter_add(struct publish_meter *m, struct mono now, uint32_t messages, size_t bytes)
 {
-    struct publish_meter m   = c->meter;
-    struct mono          now = server_now(c->server);
+    advance_meter(m, now);
+    bool is_later = mono_since(now, m->began) >= INTERVAL_MS;
+    m->messages[is_later] += messages;
+    m->bytes[is_later] += bytes;
+}
+
+uint64_t
+publish_meter_count(const struct publish_meter *meter, struct mono now)
+{
+    struct publish_meter m = *meter;
+    advance_meter(&m, now);
+    return (uint64_t)m.messages[0] + m.messages[1];
+}
+
+struct publish_rate
+publish_meter_rate(const struct publish_meter *meter, struct mono now)
+{
+    struct publish_meter m = *meter;
     advance_meter(&m, now);
     double seconds = (double)mono_since(now, m.began) / 1000;
     seconds        = seconds < 1 ? 1 : seconds;
     return (struct publish_rate){((double)m.messages[0] + m.messages[1]) / seconds,
                                  (double)(m.bytes[0] + m.bytes[1]) / seconds};
+}
+
+struct publish_rate
+conn_publish_rate(const struct conn *c)
+{
+    return publish_meter_rate(&c->meter, server_now(c->server));
 }
 
 /* ---- limiting ---- */
@@ -177,13 +199,10 @@ add_debt(struct conn *c, size_t bytes)
 void
 client_rate_count(struct conn *c, size_t bytes)
 {
-    struct publish_meter *m   = &c->meter;
-    struct mono           now = server_now(c->server);
-    advance_meter(m, now);
-    bool is_later = mono_since(now, m->began) >= INTERVAL_MS;
-    m->messages[is_later]++;
-    m->bytes[is_later] += bytes;
+    publish_meter_add(&c->meter, server_now(c->server), 1, bytes);
     c->has_published = true;
+    if (c->program.is_counted)
+        programs_count_publish(c, bytes);
     if (is_limited(c))
         add_debt(c, bytes);
 }

@@ -13,6 +13,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "front/rates.h"
 #include "io/loop.h"
 
 struct conn;
@@ -24,6 +25,11 @@ struct publish_meter {
     uint32_t    messages[2];
     uint64_t    bytes[2];
 };
+
+void publish_meter_add(struct publish_meter *m, struct mono now, uint32_t messages, size_t bytes);
+/* These two cover the last 5 to 10 s. */
+uint64_t            publish_meter_count(const struct publish_meter *meter, struct mono now);
+struct publish_rate publish_meter_rate(const struct publish_meter *meter, struct mono now);
 
 struct client_rates {
     struct map        debts;

@@ -323,7 +323,8 @@ tell_opened(const struct conn *c)
 static void
 begin_front(struct conn *c, const struct front *front)
 {
-    c->front = front;
+    c->front              = front;
+    c->program.is_counted = front == &front_http || front == &front_json;
     access_set_anonymous(c);
     tell_opened(c);
     if (!front) {
@@ -503,7 +504,8 @@ conn_become(struct conn *c, const struct front *front)
 {
     if (c->front)
         c->front->close(c);
-    c->front = front;
+    c->front   = front;
+    c->program = (struct program_link){0};
     conn_deadline(c, MONO_NEVER);
     conn_unpause(c);
 }

@@ -9,6 +9,7 @@
 #include "io/sock.h"
 #include "front/front.h"
 #include "server/conn/client_rate.h"
+#include "server/conn/programs.h"
 
 enum {
     CONN_ROOM_BYTES   = 256 << 10, /* more output waiting: no more deliveries; or more than */
@@ -90,6 +91,7 @@ struct conn {
     const char     *end_code;    /* see conn_end_code() */
 
     struct publish_meter meter;
+    struct program_link  program;
     struct drain        *drain; /* NULL before conn_drain() */
 };
 

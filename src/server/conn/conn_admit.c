@@ -97,6 +97,8 @@ conn_follow_forwarded(struct conn *c, const struct http_headers *headers)
             !proxy_follow_forwarded(trusted, headers->at[i].value, &client))
             break;
     sock_set_remote(c->sock, &client);
+    if (trusted->count > 0) /* a proxy sends the requests of many clients over one connection */
+        c->program.row = NULL;
 }
 
 bool

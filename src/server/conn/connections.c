@@ -1,5 +1,6 @@
 #include "server/conn/connections.h"
 
+#include "base/mem.h"
 #include "server/conn/refusal_log.h"
 #include "server/server_private.h"
 
@@ -30,6 +31,7 @@ connections_fini(struct connections *all)
         config_section_drop(all->policy[i].section);
     read_turns_fini(&all->turns);
     client_rates_fini(&all->rates);
+    mem_free(all->programs);
     delivery_clear(&all->out);
     tls_keys_free(all->tls);
     refusal_log_free(all->refusals);

@@ -94,6 +94,7 @@ struct connections {
     uint32_t input_turn_s, input_silence_s; /* since the turn began; since its last input */
 
     struct client_rates rates;
+    struct program     *programs; /* the table of programs.h; NULL until it has a row */
 
     struct delivery out;
     /* Bytes that wait to be sent to clients.  Parcels, which connections share, do not count.  A

@@ -78,6 +78,8 @@ pull_entry(struct conn *c, struct sub *sub, struct entry *entry)
     if (e == ERR_BUSY) {
         s->dirty = true; /* the next FACT_TURN starts the read */
         loop_touch(s->loop);
+    } else if (e != ERR_OK && c->program.is_counted) {
+        programs_note_waiting(c);
     }
     return e == ERR_OK;
 }
@@ -98,6 +100,8 @@ count_delivery(struct server *s, const struct sub *sub, uint64_t lsn, struct wal
 {
     int64_t ms = s->wall.ms - published.ms;
     s->conns.out.from_log += lsn != UINT64_MAX;
+    if (sub->conn->program.is_counted && messages > 0)
+        programs_count_read(sub->conn, messages, published);
     if (lsn > sub->since)
         durations_add(&s->counters.delivery, ms > 0 ? (uint64_t)ms * 1000 : 0, messages);
 }

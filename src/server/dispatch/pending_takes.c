@@ -167,6 +167,8 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
         /* A new alarm changes the rights to its topics while a take waits. */
         settle_message(s, r, w->mark, GROUP_BACK);
     } else {
+        if (take->conn->program.is_counted)
+            programs_count_read(take->conn, 1, e->wall);
         take->has_delivered = true;
         take->is_full       = !take->given(take->conn, take->group, e, w->attempt);
     }
@@ -483,6 +485,8 @@ server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                                      .given       = given};
     c->shift = take;
     c->works = c->works || is_bound;
+    if (c->program.is_counted)
+        programs_note_waiting(c);
     enqueue_take(take);
     if (sock_is_hung_up(c->sock))
         dispatch_suspend_worker(c);

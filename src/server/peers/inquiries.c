@@ -8,6 +8,7 @@
 #include "core/members/roster.h"
 #include "front/inquiry.h"
 #include "front/layer_deletions.h"
+#include "front/releases.h"
 #include "front/render.h"
 #include "front/session_store.h"
 #include "front/take.h"
@@ -88,8 +89,16 @@ answer_here(struct server *s, const struct conn *reader, const struct inquiry *q
         mqtt_answer_sessions(s, reader, q, rank, a);
     else if (q->kind == INQUIRY_REFUSALS)
         refusals_answer(s, reader, q, a);
+    else if (q->kind == INQUIRY_PROGRAMS)
+        programs_answer(s, q, a);
     else
         mqtt_answer_kick(s, q, a);
+}
+
+static bool
+asks_for_preview(const struct inquiry *q)
+{
+    return q->kind == INQUIRY_DELETION || q->kind == INQUIRY_UNDO;
 }
 
 /* The inquiry that a preview answers. */
@@ -140,7 +149,7 @@ answer_next_question(struct inquiries *all)
     buf_init(&a.rows, 0);
     bool is_accepted = varint_take(&text, &rank) && inquiry_get(&text, &q) &&
                        peer_longest_queue_bytes(all->server) < LINK_BACKLOG_BYTES_MAX;
-    if (is_accepted && q.kind >= INQUIRY_DELETION) {
+    if (is_accepted && asks_for_preview(&q)) {
         start_preview(all->server, &q, (struct inquirer){head.from, head.serial, false});
     } else if (is_accepted) {
         answer_here(all->server, NULL, &q, rank, &a);
@@ -232,7 +241,7 @@ ask_store(struct server *s, struct open_inquiry *o)
     const struct inquiry q     = question_of(o);
     uint64_t             first = (uint64_t)o->count << 32;
     if (!s->facts.engine.sessions || o->has_asked_store || !(q.flags & INQUIRY_ALL) ||
-        q.kind == INQUIRY_REFUSALS)
+        q.kind == INQUIRY_REFUSALS || q.kind == INQUIRY_PROGRAMS)
         return;
     for (uint32_t i = 0; i < o->count; i++) {
         const struct inquiry_answer *a = &o->broker[i].answer;
@@ -300,6 +309,10 @@ static bool
 can_answer(const struct server *s, const struct cluster_member *m, uint64_t kind)
 {
     const struct broker *core = server_broker(s);
+    if (kind == INQUIRY_PROGRAMS) {
+        enum release_number release = server_member_release(s, m);
+        return release == RELEASE_UNKNOWN || release >= RELEASE_0_6_0;
+    }
     if (!core)
         return m->shares;
     uint8_t slot = (uint8_t)roster_find(broker_roster(core), &m->addr);
@@ -349,7 +362,7 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
     struct server    *s          = c->server;
     struct inquiries *all        = s->peers->inquiries;
     bool              asks_all   = q->flags & INQUIRY_ALL;
-    bool              is_preview = q->kind >= INQUIRY_DELETION;
+    bool              is_preview = asks_for_preview(q);
     uint32_t          slot = 0, own_rank = 0;
     uint32_t          count;
     while ((asks_all || is_preview) && all->open[slot])

@@ -474,6 +474,7 @@ def remove_group(scene):
 
 @row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
+@row("HTTP GET /programs", MONITOR, path="/programs", sign='"programs"')
 @row("HTTP GET /refusals", ADMIN, path="/refusals", sign='"refusals"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
 @row("HTTP GET /rights", MONITOR, path="/rights", sign='"monitor":true')

@@ -444,6 +444,12 @@ const struct api_operation api_operations[] = {
         .answers   = JSON_ANSWER("the client is no longer connected", "Kicked"),
     },
     {
+        .route   = "GET /programs",
+        .id      = "listPrograms",
+        .query   = &http_programs_params,
+        .answers = JSON_ANSWER("the programs, the busiest first", "ProgramList"),
+    },
+    {
         .route   = "GET /refusals",
         .id      = "listRefusals",
         .query   = &http_refusals_params,

@@ -470,6 +470,7 @@ static const struct api_field member[] = {
     {"lag", "integer|null", "how many messages it is not known to have"},
     {"heard_ms", "integer|null", "the age of the latest information about it"},
     {"health", "'ok'|'cannot store'|'behind'|'slow'|'stalling'|'not ready'|'unreachable'", ""},
+    {"version?", "string|null", "only while the members' releases differ; null if it is unknown"},
     {0},
 };
 
@@ -683,6 +684,29 @@ static const struct api_field session_list[] = {
     {0},
 };
 
+static const struct api_field program[] = {
+    {"user", "string", "anonymous if the program has not logged in"},
+    {"address", "string", "its IP address, without a port"},
+    {"protocol", "'http'|'json'|'http+json'", ""},
+    {"connections", "integer", "its open connections that have published or read"},
+    {"messages_per_second", "number", "published, over the last 5 to 10 s"},
+    {"bytes_per_second", "number", "published, over the last 5 to 10 s"},
+    {"reads_per_second", "number", "messages and jobs sent to it, over the last 5 to 10 s"},
+    {"published", "integer", "messages since it has been listed"},
+    {"read", "integer", "messages and jobs since it has been listed"},
+    {"lag_ms", "integer", "the age of the last message sent to it; 0 if it has caught up"},
+    {"idle_ms", "integer", "the time since it last published, read or waited for messages"},
+    {"broker", "string", "host:port"},
+    {0},
+};
+
+static const struct api_field program_list[] = {
+    {"programs", "Program[]", ""},
+    {"total", "integer", "all programs that match, even beyond the limit"},
+    {"missing?", "MissingBroker[]", "with all=1"},
+    {0},
+};
+
 static const struct api_field missing_broker[] = {
     {"broker", "string", "host:port"},
     {"detail", "string", "why its answer is missing"},
@@ -829,6 +853,8 @@ const struct api_schema api_schemas[] = {
     {"Rights", rights},
     {"Session", session},
     {"SessionList", session_list},
+    {"Program", program},
+    {"ProgramList", program_list},
     {"MissingBroker", missing_broker},
     {"Kicked", kicked},
     {"Refusal", refusal},
