@@ -212,7 +212,10 @@ take_lengths(struct http_request *r, const struct http_run *run, struct http_pro
                       "the only supported Transfer-Encoding is 'chunked'");
     if (r->chunked && r->version_minor == 0)
         return refuse_400(problem, "HTTP/1.0 has no chunks; send a Content-Length");
-    if ((r->method == METHOD_POST || r->method == METHOD_PUT) && !r->has_length && !r->chunked)
+    /* In HTTP/1.0, a client might end its body by closing the connection. */
+    bool needs_length =
+        r->method == METHOD_PUT || (r->method == METHOD_POST && r->version_minor == 0);
+    if (needs_length && !r->has_length && !r->chunked)
         return refuse(problem, 411, "length_required",
                       "send a Content-Length or 'Transfer-Encoding: chunked'");
     return ERR_OK;

@@ -67,8 +67,8 @@ struct http_request {
  *
  * OK     *r and *used are set; the body begins at in.p + *used.
  * MORE   the head is not whole; nothing was consumed.
- * PROTO  *problem says what to answer: 400 bad_request, 411 length_required (POST, PUT),
- *        414 or 431 head_too_large, 417 expectation_failed, 501 method_unknown or
+ * PROTO  *problem says what to answer: 400 bad_request, 411 length_required (PUT, or POST of
+ *        HTTP/1.0), 414 or 431 head_too_large, 417 expectation_failed, 501 method_unknown or
  *        transfer_encoding_unknown, 505 version_unsupported. */
 MUST_USE enum err http_request_decode(struct str in, size_t *seen, struct http_request *r,
                                       size_t *used, struct http_problem *problem);

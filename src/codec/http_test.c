@@ -102,7 +102,6 @@ static const struct {
     {"GET / HTTP/1.1\r\n" H "Expect: 100-continue, tea\r\n\r\n", 417, "expectation_failed"},
 
     /* lengths: everything a smuggler would try */
-    {"POST / HTTP/1.1\r\n" H "\r\n", 411, "length_required"},
     {"PUT / HTTP/1.1\r\n" H "\r\n", 411, "length_required"},
     {"POST / HTTP/1.0\r\n\r\n", 411, "length_required"},
     {"POST / HTTP/1.1\r\n" H "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n", 400,

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
+#include "front/http/http_bodiless.h"
 #include "front/http/http_preparse.h"
 #include "front/http/http_poll.h"
 #include "front/http/http_refusal.h"
@@ -400,6 +401,8 @@ take_head(struct conn *c, struct http_conn *h, struct str in, size_t *taken)
     if (in.n == 0)
         return ERR_MORE;
     enum err e = http_next_head(c, in, &r, &used, &problem);
+    if (e == ERR_OK && !r.has_length && r.method == METHOD_POST && !r.chunked)
+        e = http_admit_bodiless(c, &r, has_begun(str_cut(in, used, in.n)), &problem);
     if ((e == ERR_OK ? used : e == ERR_MORE ? in.n : 0) > LOGIN_BYTES_MAX && conn_is_stranger(c))
         return refuse_stranger(h, in);
     bool known = e == ERR_OK, lines = known && http_is_lines(&r);
