@@ -24,7 +24,7 @@ SERVICE_UID = 3000 if HAS_USERS else 0
 AS_SERVICE = f"setpriv --reuid {SERVICE_UID} --regid {SERVICE_UID} --clear-groups" if HAS_USERS else "env"
 UNIT = dict(re.findall(r"^(\w+)=(.*)$", source("packaging/hearsay.service"), re.M))
 SCRIPTS = {
-    "sudo": 'exec "$@"',
+    "sudo": f'[ "$1 $2" != "-u hearsay" ] || exec {AS_SERVICE} "${{@:3}}"\nexec "$@"',
     "ssh": 'machine="$MACHINES/$1"; shift; exec $(cat "$machine/enter") bash -c "cd $machine/home; $*"',
     "apt": '[ "$2" != keepalived ] || exec mkdir -p /etc/keepalived\n'
            'install "$PACKAGED" /run/bin/next && mv /run/bin/next /run/bin/hearsay && systemctl restart hearsay',

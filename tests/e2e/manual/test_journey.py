@@ -173,6 +173,24 @@ def test_from_mosquitto_to_two_brokers(order, tmp_path):
         journey.check_nothing_is_lost()
 
 
+@pytest.mark.ci
+def test_the_backup_before_an_upgrade_is_restored(tmp_path):
+    # Broken if the restore cannot read root's private backup, leaves files that the service cannot use, or gets that of an earlier upgrade.
+    [upgrade], [restore] = from_guide(CLUSTER, "Upgrade"), from_guide("docs/operation/BACKUP.md", "Restore")
+    with Network(tmp_path) as network:
+        machine = network.add("broker1.lan", "192.168.1.11")
+        shutil.copy(releases.build("cae38b3d"), machine.folder / "run/bin/hearsay")
+        machine.run("systemctl start hearsay")
+        for reading in 21, 22:
+            machine.run(f"hearsay publish --topic hall {reading}\n" + upgrade)
+        machine.run("hearsay publish --topic hall 23\n" + re.sub(r"\S*FILE", "before-upgrade.db", restore))
+        machine.run("until curl -sf localhost:3000/readyz; do systemctl is-active hearsay; done")
+        lines = machine.run(f"hearsay export {DATA} --topic hall --quiet").splitlines()
+        assert [record["body"] for record in map(json.loads, lines) if "body" in record] == ["21", "22"]
+        assert "hall" in machine.run(f"hearsay history {DATA} --list")
+        assert machine.run("find /var/lib/hearsay ! -user hearsay") == ""
+
+
 def test_the_service_replaces_mosquitto_and_gives_way_again(tmp_path):
     # Broken if the service cannot read Mosquitto's private key, the package's broker is lost, or there is no way back.
     with Network(tmp_path) as network:
