@@ -18,7 +18,7 @@ reads_only_whole_and_known_questions(void **state)
     }
     assert_true(q.from == UINT64_MAX && str_eq(q.text, STR("lamp")) && str_eq(q.admin, STR("ada")));
     assert_false(inquiry_get(&STR("\0\0\1\0\0\0"), &q));
-    assert_false(inquiry_get(&STR("\7\0\1\0\0\0"), &q));
+    assert_false(inquiry_get(&STR("\10\0\1\0\0\0"), &q));
     assert_false(inquiry_get(&STR("\1\0\xe9\7\0\0\0"), &q)); /* 1001 rows */
     buf_fini(&bytes);
 }

@@ -9,6 +9,7 @@ import pytest
 from support import releases
 from support.cluster import Http, JsonSocket, wait_for
 from support.mqtt import Wire, packet, text
+from support.stream_socket import StreamSocket
 
 
 def list_programs(broker, *words):
@@ -54,6 +55,8 @@ def test_programs_of_all_brokers_are_listed(cluster):
     assert reader()["read"] == 26 and reader()["lag_ms"] > 0
     assert there.http("GET", "/topics/t/none?cursor=latest&wait=0").status in (200, 204)
     assert reader()["lag_ms"] == 0
+    with StreamSocket(there).get("/topics/t/lines?cursor=earliest"):
+        wait_for(lambda: reader()["read"] == 28, what="the reads of the WebSocket")
 
     assert here.http("GET", "/programs?sort=age").status == 400
     for words in ["--sort", "age"], ["kick", "a"], ["refused"]:
