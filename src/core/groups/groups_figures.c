@@ -226,6 +226,21 @@ begin_tally(struct group *g)
     merge_stored(g);
 }
 
+/* The tally goes on, because the stored backlog does not know of the other dispatcher's progress. */
+void
+figures_count_anew(struct group *g)
+{
+    const struct group_tally before = g->figures.tally;
+    if (!g->all->leads || group_is_of_hook(g))
+        return;
+    dispatcher_restart_reading(g);
+    g->figures.tally = (struct group_tally){.has_begun = before.has_begun,
+                                            .removed   = before.removed + before.missing,
+                                            .reported  = before.reported,
+                                            .lost_ms   = before.lost_ms,
+                                            .warnings  = before.warnings};
+}
+
 void
 figures_on_record(struct groups *gs, const struct record *r)
 {

@@ -127,6 +127,9 @@ struct group_figures {
     struct group_logged         logged[GROUP_LOGGED_PAUSE + 1];
 };
 
+/* Call this when another dispatcher has read further than this one, as on the other side of a cut.
+ * The jobs that it has finished would count as waiting until this dispatcher reads them. */
+void figures_count_anew(struct group *g);
 /* Applies the record, if it is that of the figures. */
 void figures_on_record(struct groups *gs, const struct record *r);
 /* Appends a record that carries the losses into this generation, with `more` of them. */

@@ -326,7 +326,7 @@ merge_entry(struct group *g, const struct item_entry *s)
 /* A snapshot is a vector followed by entries.  Every message that the vector covers and that has no
  * entry is done. */
 static void
-apply_snapshot(struct group *g, struct str body)
+apply_snapshot(struct group *g, struct str body, bool is_own)
 {
     struct vector     seen;
     struct item_entry s;
@@ -349,6 +349,8 @@ apply_snapshot(struct group *g, struct str body)
             if (it->round != g->round && vector_has(&seen, it->mark))
                 finish_item(g, it);
         }
+        if (!is_own && !vector_covers(&g->seen, &seen))
+            figures_count_anew(g);
         (void)!vector_merge(&g->seen, &seen); /* a stream that does not fit merely stays open */
         if (g->options.ordered_by > 0)
             ordering_assign_missing(g);
@@ -697,7 +699,7 @@ apply_record(struct groups *gs, const struct record *r, uint64_t age_ms, bool is
     else if (generation < g->generation)
         return;
     else if (parts == 2)
-        apply_snapshot(g, body);
+        apply_snapshot(g, body, is_own);
     else
         apply_delta(g, body, &(struct delta_source){r->lamport, age_ms, is_own && is_new});
     /* A start or a comparison brings the ends of all groups that ever existed. */

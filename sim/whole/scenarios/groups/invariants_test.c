@@ -60,6 +60,23 @@ meet(void)
     world_run_for(MERGE_MS);
 }
 
+/* The coordinator has no worker, so it does not read as far as the jobs of the other side. */
+SCENARIO(jobs_that_the_other_side_has_finished_are_neither_waiting_nor_lost)
+{
+    start_cluster(2);
+    call(A, "?topic=job", "new");
+    post(A, "job", "1");
+    split();
+    post(B, "job", "2");
+    post(A, "job", "3");
+    post(A, "job", "4");
+    expect_text(work(A, 9), "1 3 4");
+    world_run_for(MERGE_MS);
+    meet();
+    expect_text(text_of("%s %s", shown(B, "backlog"), shown(B, "removed")), "1 0");
+    expect_text(work(B, 9), "2");
+}
+
 /* ---- two creations ---- */
 
 static void
