@@ -272,6 +272,9 @@ enum hearsay_status hearsay_take(struct hearsay *h, const char *group, int wait_
  * its lease expires.  Use 0 behind an HTTP proxy, which may close its connection to the broker at
  * any time.  The default is 1. */
 void hearsay_set_hold(struct hearsay *h, int hold);
+/* Sets the name under which operators see this worker.  It is copied, and cut at 127 bytes.  NULL
+ * restores the default, which is HOST:PID of the process that takes the message; "" sends none. */
+void hearsay_set_worker(struct hearsay *h, const char *name);
 /* It is done; or comes again, as a failed attempt or not; or its lease begins anew. */
 enum hearsay_ending { HEARSAY_DONE, HEARSAY_FAIL, HEARSAY_LATER, HEARSAY_EXTEND };
 /* ms: when it comes again, or how long the new lease is; 0: as the group has it.  REFUSED with 409:

@@ -1,5 +1,5 @@
 /* groups.c - the calls of libhearsay for work groups: hearsay_group(), hearsay_take(),
- * hearsay_set_hold(), hearsay_settle() and hearsay_fail().
+ * hearsay_set_hold(), hearsay_set_worker(), hearsay_settle() and hearsay_fail().
  *
  * Each call is one HTTP request below /groups/NAME (docs/reference/WORK.md), sent on the handle's
  * connection for publishing.  include/hearsay.h has their contracts. */
@@ -12,6 +12,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { NAME_BYTES_MAX = 64, PATH_BYTES = NAME_BYTES_MAX + 20, WAIT_S_MAX = 60 };
 enum { REASON_BYTES = 600 }; /* more than a broker keeps */
@@ -77,6 +78,28 @@ hearsay_set_hold(struct hearsay *h, int hold)
     h->leases_outlast_connection = hold == 0;
 }
 
+void
+hearsay_set_worker(struct hearsay *h, const char *name)
+{
+    snprintf(h->worker.name, sizeof h->worker.name, "%s", name ? name : "");
+    h->worker.is_chosen = name != NULL;
+    h->worker.pid       = 0;
+}
+
+/* The process id is checked each time, because a program may fork after it has opened the handle.
+ */
+const char *
+handle_worker_name(struct hearsay *h)
+{
+    if (h->worker.is_chosen || h->worker.pid == getpid())
+        return h->worker.name;
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1);
+    h->worker.pid = getpid();
+    snprintf(h->worker.name, sizeof h->worker.name, "%s:%ld", host, h->worker.pid);
+    return h->worker.name;
+}
+
 /* Asks the broker for one message.  A message whose connection fails goes to another worker when
  * its lease ends, so handle_call() may safely repeat the request at the next broker. */
 static enum hearsay_status
@@ -84,7 +107,8 @@ request_message(struct hearsay *h, const char *path, int wait_s, struct hearsay_
 {
     char                      wait[16];
     const struct hearsay_pair param[] = {{"wait", wait},
-                                         {"hold", h->leases_outlast_connection ? "0" : "1"}};
+                                         {"hold", h->leases_outlast_connection ? "0" : "1"},
+                                         {"worker", handle_worker_name(h)}};
     struct request_call       what    = {.method = "POST", .path = path, .param = param};
     const char               *body;
     size_t                    n;

@@ -12,7 +12,7 @@
 #include "client/request.h"
 #include "hearsay.h"
 
-enum { HANDLE_TEXT_BYTES = 512, HANDLE_CODE_BYTES = 64 };
+enum { HANDLE_TEXT_BYTES = 512, HANDLE_CODE_BYTES = 64, HANDLE_WORKER_BYTES = 128 };
 
 /* A publish on its way, kept until it is answered, to be sent again. */
 enum pending_state {
@@ -83,6 +83,11 @@ struct hearsay {
     uint64_t    unsettled_count; /* of the messages that were taken on the connection `taken_via` */
     unsigned    taken_via;
     struct {
+        char name[HANDLE_WORKER_BYTES];
+        bool is_chosen; /* by hearsay_set_worker() */
+        long pid;       /* of the process for which the default name was made, or 0 */
+    } worker;
+    struct {
         struct mono review_at;
         struct mono older_until[BROKERS_MAX]; /* until then, a broker is asked for plain /readyz */
     } fitness;
@@ -140,6 +145,9 @@ struct mono subscribe_due(const struct hearsay *h);
 /* One request and its whole answer; what has no `type` is asked elsewhere after any failure. */
 enum hearsay_status handle_call(struct hearsay *h, const struct request_call *what,
                                 const char **body, size_t *body_bytes);
+
+/* Returns the name that a take sends as `worker`. */
+const char *handle_worker_name(struct hearsay *h);
 
 /* Whom a request goes to on that line. */
 struct request_to handle_to(struct hearsay *h, const struct line *l);

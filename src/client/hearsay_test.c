@@ -826,7 +826,7 @@ works_for_a_group(void **state)
     pthread_join(a.thread, NULL);
     pthread_join(b.thread, NULL);
     assert_non_null(strstr(a.heard[0], "POST /groups/g?topic=a%2F%23 HTTP/1.1\r\n"));
-    assert_non_null(strstr(a.heard[2], "POST /groups/g/take?wait=7&hold=1 HTTP/1.1\r\n"));
+    assert_non_null(strstr(a.heard[2], "POST /groups/g/take?wait=7&hold=1&worker="));
     assert_non_null(strstr(a.heard[3], "POST /groups/g/extend?id=s-1&lease=1500ms&attempt=2 "));
     assert_non_null(strstr(b.heard[0], "POST /groups/g/later?id=s-2 HTTP/1.1\r\n"));
 }

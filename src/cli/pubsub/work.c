@@ -19,6 +19,7 @@
 #include "cli/print/plain.h"
 #include "cli/print/view.h"
 #include "client/fitness.h"
+#include "client/handle.h"
 #include "client/local.h"
 #include "client/page.h"
 
@@ -58,6 +59,7 @@ static const struct option_row rows[] = {
     {"ordered-by", OPTION_NUMBER, NULL, "N",
      "with --topic: process messages in order if their topics share the first N levels"},
     {"jobs", OPTION_NUMBER, "1", "N", "run up to N commands at a time"},
+    {"worker", OPTION_TEXT, NULL, "NAME", "the name that operators see, instead of HOST:PID"},
     {"final-exit", OPTION_NUMBER, NULL, "CODE", "the exit code that makes a dead letter at once"},
     {"no-stderr-reason", OPTION_FLAG, NULL, "",
      "keep the command's standard error out of dead letters"},
@@ -331,12 +333,17 @@ static int
 run_take_loop(struct worker *w)
 {
     struct str answer;
+    char       name[3 * HANDLE_WORKER_BYTES] = "";
+    hearsay_set_worker(w->h, options_text(w->options, "worker"));
+    const char *plain_name = handle_worker_name(w->h);
+    for (size_t i = 0; plain_name[i] != '\0'; i++)
+        snprintf(name + 3 * i, sizeof name - 3 * i, "%%%02X", (unsigned char)plain_name[i]);
     for (;;) {
         char address[LOCAL_ADDRESS_BYTES], form[FORM_BYTES];
         fitness_review_broker(w->h);
         while (!local_connect(w->h, address))
             sleep(RETRY_S);
-        snprintf(form, sizeof form, TAKE_FORM "&own_address=%s", address);
+        snprintf(form, sizeof form, TAKE_FORM "&own_address=%s&worker=%s", address, name);
         enum hearsay_status s = post_to_group(w, "/take", form, &answer);
         hold_signals(true);
         if (s == HEARSAY_OK && answer.n > 2 && !handle_take_answer(w, answer)) {
