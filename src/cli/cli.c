@@ -115,6 +115,9 @@ cli_open_at(const struct options *o, const char *command, const struct broker_ad
     return open_text(o, command, broker_address_text(place, text));
 }
 
+/* The command accepts --data, and has logged in some other way. */
+static bool could_use_data;
+
 struct hearsay *
 cli_open(const struct options *o, const char *command)
 {
@@ -129,6 +132,7 @@ cli_open(const struct options *o, const char *command)
     }
     if (!find_broker(o, &found))
         return NULL;
+    could_use_data = found.by != FOUND_BY_FOLDER && options_has_row(o, "data");
     if (found.by == FOUND_BY_FOLDER)
         return find_broker_open(o, &found);
     bool is_list = found.by == FOUND_BY_NOTHING && broker && !by_place;
@@ -180,12 +184,27 @@ cli_has_code(const struct hearsay *h, const char *code)
     return strcmp(hearsay_code(h), code) == 0;
 }
 
+bool
+cli_check_id(const struct options *o, const char *id)
+{
+    size_t bytes = strspn(id, "0123456789abcdefABCDEF-");
+    if (*id == '\0')
+        cli_sayf(o, "an id is empty: check the shell variable that should hold it\n");
+    else if (id[bytes] != '\0' || bytes > CLI_ID_BYTES_MAX)
+        cli_sayf(o, "'%s' is not the id of a message, which looks like 00c0ffee00c0ffee-42\n", id);
+    else
+        return true;
+    return false;
+}
+
 const char *
 cli_login_advice(const struct hearsay *h)
 {
     if (local_is_unreachable(h))
         return "; start the broker of that folder. If it runs in a container, run this command "
                "there, or name its address with --host";
+    if (could_use_data && cli_has_code(h, "forbidden"))
+        return "; on the broker's machine, --data with its folder logs in as administrator";
     if (hearsay_http_status(h) != 401)
         return "";
     return cli_has_code(h, "login_refused")

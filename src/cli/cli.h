@@ -59,6 +59,10 @@ struct hearsay *cli_open_at(const struct options *o, const char *command,
 struct hearsay *cli_open(const struct options *o, const char *command);
 /* Returns true if a broker has refused the last failed call with this code. */
 bool cli_has_code(const struct hearsay *h, const char *code);
+enum { CLI_ID_BYTES_MAX = 64 };
+/* Returns true if the text may be the id of a message, and can be put into a path or a list as it
+ * is.  Otherwise it says what is wrong. */
+bool cli_check_id(const struct options *o, const char *id);
 /* "", or how to log in or to reach the broker, for the end of a line that reports a failure. */
 const char *cli_login_advice(const struct hearsay *h);
 /* On standard error, after "hearsay COMMAND: ". */

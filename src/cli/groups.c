@@ -1,8 +1,10 @@
-/* `hearsay groups`: shows the work groups, and pauses, resumes, rewinds or retries one. */
+/* `hearsay groups`: reads the command line, shows the work groups, and pauses, resumes, rewinds or
+ * retries one.  group_verbs.h has the other verbs. */
 #include "cli/groups.h"
 
 #include "base/mem.h"
 #include "base/when.h"
+#include "cli/group_verbs.h"
 #include "cli/print/colour.h"
 #include "cli/print/table.h"
 
@@ -13,21 +15,56 @@
 
 #define NAME "groups"
 
-enum { PATH_BYTES = 256, CONNECT_MS = 3000, RETRY_MS = 3600000 };
+enum { CONNECT_MS = 3000, RETRY_MS = 3600000, IDS_MAX = 1000 };
 
+/* The options after "json" belong to single verbs. */
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
-    {"json", OPTION_FLAG, NULL, "", "with list and show: print the broker's JSON answer"},
+    {"json", OPTION_FLAG, NULL, "", "with list, show, jobs and changes to chosen jobs: print JSON"},
+    {"state", OPTION_TEXT, "unfinished", "STATE",
+     "with jobs: waiting, leased, retrying, dead or settled"},
+    {"contains", OPTION_TEXT, NULL, "TEXT", "with jobs: only those with this in the topic or body"},
+    {"limit", OPTION_NUMBER, "100", "N", "with jobs: list at most this many; 0 lists all"},
+    {"all", OPTION_FLAG, NULL, "", "with discard: discard all dead letters"},
+    {"topic", OPTION_LIST, NULL, "FILTER", "with create: the topics of the jobs; repeatable"},
+    {"start", OPTION_TEXT, NULL, "TIME", "with create: where the group begins, instead of latest"},
+    {"ordered-by", OPTION_NUMBER, NULL, "N",
+     "with create: keep jobs in order if their topics share the first N levels"},
+    {"lease", OPTION_TEXT, NULL, "TIME", "the time for a worker to finish a job, such as 30s"},
+    {"attempts", OPTION_NUMBER, NULL, "N", "attempts before a job becomes a dead letter"},
+    {"retry", OPTION_TEXT, NULL, "TIME", "the first retry delay, such as 1s; it doubles up to 1h"},
+    {"in-flight", OPTION_NUMBER, NULL, "N", "the most jobs that are leased at once"},
+    {"per-worker", OPTION_NUMBER, NULL, "N", "the same limit for one connection; 0 means none"},
+    {"alarm-dead", OPTION_TEXT, NULL, "yes|no", "raise the broker's alarm for new dead letters"},
+    {"alarm-after", OPTION_TEXT, NULL, "TIME",
+     "raise that alarm when a job has waited this long; 0 means never"},
 };
+#define LIST_OPTIONS "state, contains, limit"
+#define CHANGE_OPTIONS "lease, attempts, retry, in-flight, per-worker, alarm-dead, alarm-after"
+#define CREATE_OPTIONS "topic, start, ordered-by, " CHANGE_OPTIONS
+#define VERB_OPTIONS LIST_OPTIONS ", all, " CREATE_OPTIONS
+
 static const struct command_line usage = {
-    .name         = NAME,
-    .operands     = "[list|show|pause|resume|rewind|retry] [NAME] [TIME]",
-    .about        = "Lists the work groups with their figures and warnings. 'show' adds the\n"
-                    "workers of one group, and 'retry' requeues its dead letters. 'rewind'\n"
-                    "discards its progress, and restarts it at TIME: earliest, latest, an age\n"
-                    "such as 2h, or a time such as 2026-01-02T15:04:05Z.",
-    .operands_max = 3,
-    .examples     = "  hearsay groups pause resize\n"
+    .name     = NAME,
+    .operands = "[list | show | jobs | cancel | retry | discard | pause | resume | rewind | create "
+                "| change | remove] [NAME] [ID... | TIME]",
+    .about    = "Lists the work groups with their figures and warnings. 'show' adds the\n"
+                "workers of one group. 'rewind' discards its progress, and restarts it at\n"
+                "TIME: earliest, latest, an age such as 2h, or a time such as\n"
+                "2026-01-02T15:04:05Z. 'create' and 'change' set a group's options, from\n"
+                "--lease on. 'remove' deletes a group, and leaves its messages in the log.\n"
+                "\n"
+                "'jobs' lists a group's jobs, or shows the one with this ID in full. 'cancel'\n"
+                "keeps unfinished jobs from running, 'retry' runs retrying or dead jobs now,\n"
+                "and 'discard' gives up dead ones. If a job's state does not suit the verb,\n"
+                "the job stays unchanged, and the exit code is 1. Without an ID, 'retry'\n"
+                "requeues all dead letters.",
+    .operands_max = GROUP_FIRST_ID_INDEX + IDS_MAX,
+    .examples     = "  hearsay groups create resize --topic 'images/#' --attempts 5\n"
+                    "  hearsay groups jobs resize --state dead --contains cat.jpg\n"
+                    "  hearsay groups retry resize 00c0ffee00c0ffee-42\n"
+                    "  hearsay groups discard resize --all\n"
+                    "  hearsay groups pause resize\n"
                     "  hearsay groups rewind resize 2h\n",
     CLI_ROWS(rows),
 };
@@ -139,7 +176,7 @@ cli_print_groups(struct str items)
 static int
 show_groups(struct hearsay *h, const char *name, bool is_json)
 {
-    char        path[PATH_BYTES];
+    char        path[GROUP_PATH_BYTES];
     const char *body;
     size_t      bytes;
     struct view answer;
@@ -161,27 +198,53 @@ show_groups(struct hearsay *h, const char *name, bool is_json)
 
 /* ---- changing ---- */
 
+void
+group_form_add(struct buf *form, const char *name, const char *value)
+{
+    buf_sayf(form, "%s%s=", form->n > 0 ? "&" : "", name);
+    for (const char *c = value; *c != '\0'; c++)
+        buf_sayf(form, "%%%02X", (unsigned char)*c);
+}
+
+enum hearsay_status
+group_post(struct hearsay *h, const char *group, const char *call, struct str form,
+           struct str *answer)
+{
+    char        path[GROUP_PATH_BYTES];
+    const char *body;
+    size_t      bytes;
+    struct view object;
+    snprintf(path, sizeof path, "/groups/%.128s%s%s", group, call ? "/" : "", call ? call : "");
+    const struct hearsay_request request = {.method     = "POST",
+                                            .path       = path,
+                                            .type       = "application/x-www-form-urlencoded",
+                                            .body       = form.n > 0 ? (const char *)form.p : "",
+                                            .body_bytes = form.n};
+    enum hearsay_status          status  = hearsay_send(h, &request, &body, &bytes);
+    if (status != HEARSAY_OK)
+        return status;
+    *answer = str_of(body);
+    return view_open(&object, *answer) ? HEARSAY_OK : HEARSAY_BROKEN;
+}
+
+void
+group_allow_long_call(struct hearsay *h)
+{
+    hearsay_set_timeouts(h, CONNECT_MS, RETRY_MS);
+}
+
 /* `start` may be NULL. */
 static enum hearsay_status
 post_verb(struct hearsay *h, const char *group, const char *verb, const char *start,
           struct view *answer)
 {
-    char        path[PATH_BYTES];
-    struct buf  form = {0};
-    const char *body;
-    size_t      bytes;
-    snprintf(path, sizeof path, "/groups/%.128s/%s", group, verb);
-    for (const char *c = start; c && *c != '\0'; c++)
-        buf_sayf(&form, "%s%%%02X", c == start ? "start=" : "", (unsigned char)*c);
-    const struct hearsay_request request = {.method = "POST",
-                                            .path   = path,
-                                            .type   = "application/x-www-form-urlencoded",
-                                            .body =
-                                                form.n > 0 ? (const char *)buf_str(&form).p : "",
-                                            .body_bytes = form.n};
-    enum hearsay_status          status  = hearsay_send(h, &request, &body, &bytes);
+    struct buf form = {0};
+    struct str json;
+    if (start && *start != '\0')
+        group_form_add(&form, "start", start);
+    enum hearsay_status status = group_post(h, group, verb, buf_str(&form), &json);
     buf_fini(&form);
-    return status == HEARSAY_OK && !view_open(answer, str_of(body)) ? HEARSAY_BROKEN : status;
+    return status == HEARSAY_OK && !view_open(answer, json) ? HEARSAY_BROKEN : status;
 }
 
 /* Brokers up to 0.4.0 know none of these verbs. */
@@ -203,7 +266,7 @@ cli_retry_dead(struct hearsay *h, const char *command, const char *group, bool n
 {
     struct view       answer;
     struct json_value topic;
-    hearsay_set_timeouts(h, CONNECT_MS, RETRY_MS);
+    group_allow_long_call(h);
     enum hearsay_status status = post_verb(h, group, "retry-dead", NULL, &answer);
     if (status != HEARSAY_OK)
         return report_failed_verb(command, h, status, "retry-dead");
@@ -225,61 +288,139 @@ cli_retry_dead(struct hearsay *h, const char *command, const char *group, bool n
     return EXIT_OK;
 }
 
-static const struct verb {
-    const char *name;
-    unsigned    operand_count;
-    const char *needs;
-    const char *result; /* of a verb that is the broker's call of the same name; or NULL */
-} verbs[] = {
-    {"list", 0, "no further word", NULL},
-    {"show", 1, "the name of a group", NULL},
-    {"retry", 1, "the name of a group", NULL},
-    {"pause", 1, "the name of a group", "paused"},
-    {"resume", 1, "the name of a group", "resumed"},
-    {"rewind", 2, "the name of a group, and a time such as 2h or earliest", "rewound"},
-};
-
-/* Returns NULL after it has said what is wrong. */
-static const struct verb *
-read_verb(const struct options *o)
-{
-    const struct verb *v = verbs, *end = verbs + sizeof verbs / sizeof *verbs;
-    if (o->operand_count == 0)
-        return v;
-    while (v < end && strcmp(v->name, o->operand[0]) != 0)
-        v++;
-    if (v == end)
-        cli_sayf(o, "'%s' is none of list, show, pause, resume, rewind and retry\n", o->operand[0]);
-    else if (o->operand_count != v->operand_count + 1)
-        cli_sayf(o, "%s takes %s\n", v->name, v->needs);
-    else if (v->operand_count > 0 && (o->operand[1][0] == '\0' || strpbrk(o->operand[1], "/?%# ")))
-        cli_sayf(o, "'%s' is not the name of a group: 'hearsay groups' lists them\n",
-                 o->operand[1]);
-    else
-        return v;
-    return NULL;
-}
-
+/* Sends the broker's call that has the name of the verb. */
 static int
-run_verb(struct hearsay *h, const struct options *o, const struct verb *v)
+steer_group(struct hearsay *h, const struct options *o, const char *result)
 {
-    const char *group = v->operand_count > 0 ? o->operand[1] : "";
-    struct view answer;
-    if (strcmp(v->name, "retry") == 0)
-        return cli_retry_dead(h, NAME, group, false);
-    if (!v->result)
-        return show_groups(h, v->operand_count > 0 ? group : NULL, options_flag(o, "json"));
+    const char         *verb = o->operand[0], *group = o->operand[1];
+    struct view         answer;
     enum hearsay_status status =
-        post_verb(h, group, v->name, v->operand_count > 1 ? o->operand[2] : NULL, &answer);
+        post_verb(h, group, verb, o->operand_count > 2 ? o->operand[2] : NULL, &answer);
     if (status != HEARSAY_OK)
-        return report_failed_verb(NAME, h, status, v->name);
-    cli_sayf(o, "%s is %s\n", group, v->result);
+        return report_failed_verb(NAME, h, status, verb);
+    cli_sayf(o, "%s is %s\n", group, result);
     unsigned long long skipped = view_count(&answer, "skipped");
     if (view_get(&answer, "skipped"))
         cli_sayf(o, "that has skipped %s%llu unfinished job%s; rewind further back to run %s\n",
                  view_get(&answer, "counting") ? "at least " : "", skipped, skipped == 1 ? "" : "s",
                  skipped == 1 ? "it" : "them");
     return EXIT_OK;
+}
+
+/* ---- the verbs ---- */
+
+static bool
+has_ids(const struct options *o)
+{
+    return o->operand_count > GROUP_FIRST_ID_INDEX;
+}
+
+static int
+run_show(struct hearsay *h, const struct options *o)
+{
+    return show_groups(h, o->operand_count > 1 ? o->operand[1] : NULL, options_flag(o, "json"));
+}
+
+static int
+run_retry(struct hearsay *h, const struct options *o)
+{
+    return has_ids(o) ? job_change_chosen(h, o) : cli_retry_dead(h, NAME, o->operand[1], false);
+}
+
+static int
+run_discard(struct hearsay *h, const struct options *o)
+{
+    return has_ids(o) ? job_change_chosen(h, o) : job_change_discard_all(h, o);
+}
+
+#define A_GROUP "the name of a group"
+
+static const struct verb {
+    const char *name;
+    unsigned    word_count; /* after the verb, and before any ids */
+    unsigned    ids_min, ids_max;
+    const char *needs;
+    const char *options; /* those of VERB_OPTIONS that it takes, unless ids are given */
+    int (*run)(struct hearsay *h, const struct options *o);
+    const char *result; /* instead of `run`, for steer_group() */
+} verbs[] = {
+    {"list", 0, 0, 0, "no further word", "", run_show, NULL},
+    {"show", 1, 0, 0, A_GROUP, "", run_show, NULL},
+    {"jobs", 1, 0, 1, A_GROUP ", and at most one id", LIST_OPTIONS, job_list_show, NULL},
+    {"cancel", 1, 1, IDS_MAX, A_GROUP ", and the ids of jobs", "", job_change_chosen, NULL},
+    {"retry", 1, 0, IDS_MAX, A_GROUP, "", run_retry, NULL},
+    {"discard", 1, 1, IDS_MAX, A_GROUP ", and the ids of dead jobs or --all", "all", run_discard,
+     NULL},
+    {"pause", 1, 0, 0, A_GROUP, "", NULL, "paused"},
+    {"resume", 1, 0, 0, A_GROUP, "", NULL, "resumed"},
+    {"rewind", 2, 0, 0, A_GROUP ", and a time such as 2h or earliest", "", NULL, "rewound"},
+    {"create", 1, 0, 0, A_GROUP, CREATE_OPTIONS, group_create, NULL},
+    {"change", 1, 0, 0, A_GROUP, CHANGE_OPTIONS, group_change, NULL},
+    {"remove", 1, 0, 0, A_GROUP, "", group_remove_by_name, NULL},
+};
+
+static bool
+is_listed(const char *list, struct str name)
+{
+    for (struct str rest = str_of(list), item; str_next_item(&rest, &item);)
+        if (str_eq(item, name))
+            return true;
+    return false;
+}
+
+/* An option must not be ignored: `retry NAME --contains TEXT` would retry all dead letters. */
+static bool
+check_options(const struct options *o, const struct verb *v)
+{
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const char *name = rows[i].name;
+        if (!is_listed(VERB_OPTIONS, str_of(name)) || !options_is_typed(o, name))
+            continue;
+        if (!is_listed(v->options, str_of(name)))
+            cli_sayf(o, "%s does not take --%s (hearsay groups --help)\n", v->name, name);
+        else if (has_ids(o))
+            cli_sayf(o, "%s takes either an id or --%s, but not both\n", v->name, name);
+        else
+            continue;
+        return false;
+    }
+    return true;
+}
+
+static bool
+check_operands(const struct options *o, const struct verb *v)
+{
+    unsigned first_id = 1 + v->word_count;
+    unsigned ids_min  = options_flag(o, "all") ? 0 : v->ids_min;
+    if (o->operand_count < first_id + ids_min || o->operand_count > first_id + v->ids_max) {
+        cli_sayf(o, "%s takes %s\n", v->name, v->needs);
+        return false;
+    }
+    if (v->word_count > 0 && (o->operand[1][0] == '\0' || strpbrk(o->operand[1], "/?%# "))) {
+        cli_sayf(o, "'%s' is not the name of a group: 'hearsay groups' lists them\n",
+                 o->operand[1]);
+        return false;
+    }
+    for (unsigned i = first_id; i < o->operand_count; i++)
+        if (!cli_check_id(o, o->operand[i]))
+            return false;
+    return true;
+}
+
+/* Returns NULL after it has said what is wrong. */
+static const struct verb *
+read_verb(const struct options *o)
+{
+    if (o->operand_count == 0)
+        return check_options(o, verbs) ? verbs : NULL;
+    for (const struct verb *v = verbs; v < verbs + sizeof verbs / sizeof *verbs; v++)
+        if (strcmp(v->name, o->operand[0]) == 0)
+            return check_operands(o, v) && check_options(o, v) ? v : NULL;
+    cli_sayf(o,
+             "'%s' is none of list, show, jobs, cancel, retry, discard, pause, resume, rewind, "
+             "create, change and remove\n",
+             o->operand[0]);
+    return NULL;
 }
 
 int
@@ -293,7 +434,7 @@ cli_groups(int argc, char **argv)
     struct hearsay    *h = v ? cli_open(&o, NAME) : NULL;
     if (!h)
         return EXIT_USAGE;
-    code = run_verb(h, &o, v);
+    code = v->run ? v->run(h, &o) : steer_group(h, &o, v->result);
     hearsay_close(h);
     return code;
 }

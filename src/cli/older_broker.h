@@ -18,4 +18,8 @@ bool older_broker_lacks_path(struct hearsay *h, const char *path);
  */
 bool older_broker_lacks_parameter(struct hearsay *h, const char *name);
 
+/* Like cli_fail(), after a call for single jobs or for a message by its id.  If the broker is too
+ * old to have these calls, it says so instead. */
+int older_broker_fail_job_call(const char *command, struct hearsay *h, enum hearsay_status status);
+
 #endif

@@ -84,14 +84,14 @@ offer_topics(const struct command_line *c, int count, char **word, const char *t
 
 /* ---- values ---- */
 
-/* Offers the lower-case words in a usage text such as "yes|no" or "add|set NAME | list". */
+/* Offers the lower-case words in a usage text such as "yes|no" or "[add|set] NAME | list". */
 static void
 offer_words(const char *text, const char *typed)
 {
     for (struct str rest = str_of(text); rest.n > 0;) {
         char   one[32];
         size_t n = 0;
-        while (n < rest.n && rest.p[n] != ' ' && rest.p[n] != '|')
+        while (n < rest.n && !strchr(" |[]", rest.p[n]))
             n++;
         snprintf(one, sizeof one, "%.*s", (int)n, (const char *)rest.p);
         if (n > 0 && n < sizeof one && strspn(one, "abcdefghijklmnopqrstuvwxyz") == n)
@@ -110,6 +110,7 @@ offer_values(const struct command_line *c, const struct option_row *r, int count
                  {"from", "earliest latest today yesterday"},
                  {"since", "today yesterday"},
                  {"until", "now today yesterday"},
+                 {"state", "unfinished waiting leased retrying dead settled"},
                  {"role", "admin monitor none"}};
     if (strcmp(r->name, "topic") == 0)
         offer_topics(c, count, word, typed);

@@ -45,6 +45,7 @@ struct option_foreign {
 enum { OPTION_ROWS_MAX = 40, OPTION_VALUES_MAX = 32, OPERANDS_MAX = 64, OPTION_ROOM_BYTES = 4096 };
 #define OPTION_SET_MAX 1000 /* the limit of an OPTION_SET, in place of OPTION_VALUES_MAX */
 enum { OPTION_SOURCE_BYTES = 64 };
+enum { OPERAND_SLOTS = 1024 }; /* a command that takes a list of ids may exceed OPERANDS_MAX */
 
 struct option_value {
     const char *text[OPTION_SET_MAX];
@@ -57,7 +58,7 @@ struct options {
     const struct option_row *row;
     unsigned                 row_count;
     struct option_value      value[OPTION_ROWS_MAX];
-    const char              *operand[OPERANDS_MAX];
+    const char              *operand[OPERAND_SLOTS];
     unsigned                 operand_count;
     char   room[OPTION_ROOM_BYTES]; /* of variables, without what is around them */
     size_t room_used;

@@ -49,6 +49,7 @@ static const struct {
              "admin, from-mosquitto, dry-run, yes"},
     {"invite", "dir, service, host"},
     {"join", "dir, service, container"},
+    {"message", CONNECTION "json"},
     {"pub", CONNECTION "password, url, message, file, null-message, stdin-file, topic, lines, "
                        "crlf, bom, utf16, once, json, type, encoding, meta, retain, expire, "
                        "delay, at, key, lamport, after, acks, timeout, quiet"},
