@@ -19,6 +19,8 @@ export interface ClientOptions {
   onError?: (error: Error) => void;
   /** Carries all requests, for example to present a client certificate. It costs more than the default in Node.js. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
+  /** The name under which operators see this client's workers. The default is HOST:PID, and none in a browser. */
+  workerName?: string;
 }
 
 export interface Abortable {
@@ -95,6 +97,52 @@ export interface Job extends Message {
   readonly signal: AbortSignal;
   /** The worker has been stopped, and waits for this job. */
   readonly stopping?: boolean;
+}
+
+/** "settled" may mean finished, cancelled, discarded, or retried under a new id. */
+export type JobState = "waiting" | "leased" | "retrying" | "dead" | "settled";
+
+/** A job as an operator sees it. Properties that do not apply in its state are undefined. */
+export interface JobInfo extends Message {
+  readonly id: string;
+  readonly state: JobState;
+  /** How many attempts have begun. */
+  readonly attempt?: number;
+  /** The worker that has the job, or at which it has last failed. */
+  readonly worker?: string;
+  /** That worker's broker. */
+  readonly broker?: string;
+  readonly leasedAt?: Date;
+  readonly leaseEnds?: Date;
+  readonly nextAttempt?: Date;
+  /** Why the last attempt failed. */
+  readonly reason?: string;
+  readonly failedAt?: Date;
+  /** The id of the job's dead letter. */
+  readonly letterId?: string;
+  /** The id of the dead job that was retried as this one. */
+  readonly retryOf?: string;
+  /** The size of a body that was cut short. message() returns all of it. */
+  readonly wholeBytes?: number;
+  /** A broker has not answered, so a leased job may seem to be waiting. */
+  readonly partial: boolean;
+}
+
+export interface JobsOptions extends Abortable {
+  /** The default is "unfinished", which means waiting, leased and retrying together. */
+  state?: JobState | "unfinished";
+  /** Only jobs whose topic or body contains this text. */
+  contains?: string;
+}
+
+/** What a call has done to one job. */
+export interface JobChange {
+  id: string;
+  was: JobState;
+  /** False if the job's state did not suit the call. */
+  changed: boolean;
+  /** The id under which a dead job runs again. */
+  newId?: string;
 }
 
 /** The messages `stream-from` to `stream-to` were removed or lost before the reader got them. */
@@ -227,6 +275,8 @@ export class Client {
   read(filter: string | string[], options?: ReadOptions): AsyncGenerator<Message, void>;
   /** Resolves with the topic's retained message, if it has one. */
   retained(topic: string, options?: Abortable): Promise<Message | undefined>;
+  /** Resolves with the stored message that has this id, or rejects with "no_message". */
+  message(id: string, options?: Abortable): Promise<Message>;
   /** Yields the retained values as soon as all of them are known, and again after each change. */
   watch(filter: string, options?: Abortable): AsyncGenerator<Update, void>;
   /**
@@ -248,6 +298,23 @@ export class Client {
   resumeGroup(name: string, options?: Abortable): Promise<void>;
   /** Removes the group and its progress, which ends its workers with "no_group". */
   removeGroup(name: string, options?: Abortable): Promise<void>;
+  /** Yields the group's jobs, and then ends. Bodies are cut at 4 KiB. */
+  jobs(group: string, options?: JobsOptions): AsyncGenerator<JobInfo, void>;
+  /** Resolves with the job that has the id of a receipt, or rejects with "no_job". */
+  job(group: string, id: string, options?: Abortable): Promise<JobInfo>;
+  /**
+   * Keeps unfinished jobs from running. A worker that has one of them already may still finish it.
+   * A job in another state stays as it is, so check `changed`. An unknown id rejects with "no_job".
+   */
+  cancelJobs(group: string, ids: string | Iterable<string>, options?: Abortable): Promise<JobChange[]>;
+  /** Ends the delay of retrying jobs, and sends dead ones back under new ids. See also cancelJobs(). */
+  retryJobs(group: string, ids: string | Iterable<string>, options?: Abortable): Promise<JobChange[]>;
+  /** Gives up dead jobs, so that no retry sends them back. See also cancelJobs(). */
+  discardJobs(group: string, ids: string | Iterable<string>, options?: Abortable): Promise<JobChange[]>;
+  /** Sends all present dead letters back to the group, and resolves with their number. */
+  retryDead(group: string, options?: Abortable): Promise<number>;
+  /** Gives up all present dead letters, and resolves with their number. */
+  discardDead(group: string, options?: Abortable): Promise<number>;
 }
 
 export class HearsayError extends Error {

@@ -10,7 +10,19 @@ import {now, Timer} from "./time.js";
 
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 2000;
-const ANSWER_KEYS = ["messages", "group", "groups", "settled", "removed", "cancelled"]; // a proxy's own 200 has none
+// A proxy's own 200 has none of these keys.
+const ANSWER_KEYS = [
+  "messages",
+  "group",
+  "groups",
+  "settled",
+  "removed",
+  "cancelled",
+  "jobs",
+  "topic",
+  "retried",
+  "discarded",
+];
 
 /** The attempts at one operation, which sends its call and calls recover() in turn until it succeeds. */
 export class Attempts {

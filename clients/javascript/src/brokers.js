@@ -29,6 +29,7 @@ export class Brokers {
     if (this.urls.length === 0 || !this.urls.every(url => /^https?:\/\/[^@?#,\s]+$/.test(url) && new URL(url)))
       throw new TypeError('give each broker as a URL such as "http://127.0.0.1:3000", and a login in the options');
     this.#options = options;
+    this.workerName = options.workerName;
     this.canRenewLogin = typeof options.token === "function";
     this.timeout = options.timeout ?? 30_000;
     checkTimeout(this.timeout);

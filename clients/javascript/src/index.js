@@ -6,6 +6,7 @@ import {Brokers} from "./brokers.js";
 import {Causes} from "./causes.js";
 import {FinalFailure, HearsayError, RetryLater} from "./errors.js";
 import {declareGroup, encodeGroup, pathOfGroup} from "./groups.js";
+import {JobCalls} from "./job-calls.js";
 import {checkPublishOptions, warnOfUnknown} from "./options.js";
 import {Publisher} from "./publisher.js";
 import {follow, read, readRetained, watch} from "./reader.js";
@@ -71,6 +72,11 @@ export class Client {
     return readRetained(this.#brokers, this.#causes, topic, options?.signal);
   }
 
+  /** @type {api.Client["message"]} */
+  async message(id, options) {
+    return this.#jobCalls("message()", options).readMessage(id);
+  }
+
   /** @type {api.Client["watch"]} */
   watch(filter, options) {
     warnOfUnknown("watch()", options);
@@ -124,6 +130,47 @@ export class Client {
   /** @type {api.Client["removeGroup"]} */
   async removeGroup(name, options) {
     await this.#begin("removeGroup()", options).call({method: "DELETE", path: pathOfGroup(name)});
+  }
+
+  /** @type {api.Client["jobs"]} */
+  jobs(group, options = {}) {
+    return this.#jobCalls("jobs()", options).list(group, options);
+  }
+
+  /** @type {api.Client["job"]} */
+  async job(group, id, options) {
+    return this.#jobCalls("job()", options).readJob(group, id);
+  }
+
+  /** @type {api.Client["cancelJobs"]} */
+  async cancelJobs(group, ids, options) {
+    return this.#jobCalls("cancelJobs()", options).change(group, "cancel", ids);
+  }
+
+  /** @type {api.Client["retryJobs"]} */
+  async retryJobs(group, ids, options) {
+    return this.#jobCalls("retryJobs()", options).change(group, "retry", ids);
+  }
+
+  /** @type {api.Client["discardJobs"]} */
+  async discardJobs(group, ids, options) {
+    return this.#jobCalls("discardJobs()", options).change(group, "discard", ids);
+  }
+
+  /** @type {api.Client["retryDead"]} */
+  async retryDead(group, options) {
+    return (await this.#jobCalls("retryDead()", options).changeAllDead(group, "retry-dead")).retried;
+  }
+
+  /** @type {api.Client["discardDead"]} */
+  async discardDead(group, options) {
+    return (await this.#jobCalls("discardDead()", options).changeAllDead(group, "discard-dead")).discarded;
+  }
+
+  /** @param {string} call @param {api.Abortable} [options] */
+  #jobCalls(call, options) {
+    warnOfUnknown(call, options);
+    return new JobCalls(this.#brokers, options?.signal);
   }
 
   /** Begins a call that the client repeats within its timeout. @param {string} call @param {api.Abortable} [options] */

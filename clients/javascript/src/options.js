@@ -18,13 +18,14 @@ const WARNINGS_MAX = 100;
 
 /** The calls that are absent take only `signal`. @type {Record<string, string[] | undefined>} */
 const OPTIONS = {
-  "new Client()": ["user", "password", "token", "timeout", "replies", "onError", "fetch"],
+  "new Client()": ["user", "password", "token", "timeout", "replies", "onError", "fetch", "workerName"],
   "a draft": ["topic", "body", ...MESSAGE],
   "follow()": ["cursor", "since", "last", "onGap", "onProgress", "signal"],
   "read()": ["cursor", "since", "until", "last", "onGap", "signal"],
   "work()": [...WORKER, ...GROUP],
   "serve()": [...WORKER, "group"],
   "request()": ["timeout", "type", "meta", "signal"],
+  "jobs()": ["state", "contains", "signal"],
   "createGroup()": [...GROUP, "signal"],
 };
 

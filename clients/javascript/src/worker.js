@@ -7,6 +7,7 @@
 /** @import * as api from "./api.js" */
 /** @import {Brokers} from "./brokers.js" */
 import {Attempts} from "./attempts.js";
+import {loadBuiltin} from "./builtin.js";
 import {describe, describeWithType, FinalFailure, GroupRemoved, RetryLater} from "./errors.js";
 import {declareGroup, encodeGroup} from "./groups.js";
 import {Job, Lease} from "./job.js";
@@ -24,6 +25,17 @@ const SLOW_MS = 1000; // a result that takes this long may have met a slow disk
 const STARTING_MS = 10; // handlers that block for longer take turns with the extensions and results
 const GIVE_BACK = "later&delay=0s";
 const FOR_JOBS = "?for=jobs";
+
+/** Returns HOST:PID, or nothing in a browser, and where the program may not ask for the host's name. */
+async function nameProcess() {
+  const {process} = /** @type {any} */ (globalThis);
+  if (!process?.versions?.node) return undefined;
+  try {
+    return `${(await loadBuiltin("node:os")).hostname()}:${process.pid}`;
+  } catch {
+    return undefined;
+  }
+}
 
 export class Worker {
   /** With this function, a job that exceeds its time counts as done. @type {((line: any, error: Error) => unknown) | undefined} */
@@ -90,6 +102,8 @@ export class Worker {
       attempts.reset();
     };
     if (form) await declare();
+    const worker = brokers.workerName ?? (await nameProcess());
+    const fixedFields = encodeForm({wait: waitS, worker: worker || undefined});
 
     while (!stopping.aborted) {
       if (this.#busySlots >= slots) {
@@ -97,7 +111,7 @@ export class Worker {
         continue;
       }
       const {index} = attempts;
-      const body = `wait=${waitS}&limit=${Math.min(slots - this.#busySlots, TAKE_LIMIT_MAX)}`;
+      const body = `${fixedFields}&limit=${Math.min(slots - this.#busySlots, TAKE_LIMIT_MAX)}`;
       let answer;
       try {
         answer = await attempts.ask(

@@ -12,7 +12,7 @@ from . import testing
 from ._blocking import Client
 from ._client import AsyncClient
 from ._errors import FinalFailure, HearsayError, RetryLater
-from ._wire import Draft, Gap, Group, GroupWarning, Job, Message, Receipt, Update
+from ._wire import Draft, Gap, Group, GroupWarning, Job, JobChange, JobInfo, JobState, Message, Receipt, Update
 
 __all__ = [
     "AsyncClient",
@@ -24,6 +24,9 @@ __all__ = [
     "GroupWarning",
     "HearsayError",
     "Job",
+    "JobChange",
+    "JobInfo",
+    "JobState",
     "Message",
     "Receipt",
     "RetryLater",

@@ -176,6 +176,7 @@ class Client:
         timeout: float = 30,
         replies: str = "replies",
         json_default: Callable[[Any], Any] | None = None,
+        worker_name: str | None = None,
     ) -> None:
         self._threaded = Threaded(
             brokers,
@@ -186,6 +187,7 @@ class Client:
             timeout=timeout,
             replies=replies,
             json_default=json_default,
+            worker_name=worker_name,
         )
 
     def __enter__(self) -> Self:
@@ -210,6 +212,7 @@ class Client:
     follow = iterating(AsyncClient.follow)
     read = iterating(AsyncClient.read)
     retained = blocking(AsyncClient.retained)
+    message = blocking(AsyncClient.message)
     watch = iterating(AsyncClient.watch)
     work = handling(AsyncClient.work)
     create_group = blocking(AsyncClient.create_group)
@@ -218,5 +221,12 @@ class Client:
     pause_group = blocking(AsyncClient.pause_group)
     resume_group = blocking(AsyncClient.resume_group)
     remove_group = blocking(AsyncClient.remove_group)
+    jobs = iterating(AsyncClient.jobs)
+    job = blocking(AsyncClient.job)
+    cancel_jobs = blocking(AsyncClient.cancel_jobs)
+    retry_jobs = blocking(AsyncClient.retry_jobs)
+    discard_jobs = blocking(AsyncClient.discard_jobs)
+    retry_dead = blocking(AsyncClient.retry_dead)
+    discard_dead = blocking(AsyncClient.discard_dead)
     request = blocking(AsyncClient.request)
     serve = handling(AsyncClient.serve)

@@ -25,7 +25,19 @@ PROBE_S = 2  # the longest wait for /readyz
 READY_S = 1
 PAUSE_S_MIN, PAUSE_S_MAX = 0.05, 2
 UNFIT = (None, 502, 503, 504)  # results of a probe; any other status comes from a proxy that hides /readyz
-ANSWER_KEYS = {"messages", "group", "groups", "settled", "removed", "cancelled"}  # a proxy's own 200 has none of them
+# A proxy's own 200 has none of these keys.
+ANSWER_KEYS = {
+    "messages",
+    "group",
+    "groups",
+    "settled",
+    "removed",
+    "cancelled",
+    "jobs",
+    "topic",
+    "retried",
+    "discarded",
+}
 
 
 def check_timeout(timeout: object, name: str = "timeout") -> None:

@@ -4,13 +4,14 @@ import asyncio
 import ssl
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, Self, TypeVar
+from typing import Any, Literal, Self, TypeVar
 from urllib.parse import quote
 
 from ._brokers import Attempts, check_timeout
 from ._errors import HearsayError, closed_error
 from ._exchange import Call
 from ._groups import declare_group, path_of
+from ._jobs import JobPages, change_all_dead, change_jobs, read_job, read_message
 from ._login import Token, encode_login
 from ._on_asyncio import OnAsyncio
 from ._reader import Follower, Range, Reader, Watch, read_retained, refuse_gap
@@ -23,6 +24,9 @@ from ._wire import (
     Duration,
     Gap,
     Group,
+    JobChange,
+    JobInfo,
+    JobState,
     Message,
     Moment,
     Receipt,
@@ -50,6 +54,7 @@ class AsyncClient:
         timeout: float = 30,
         replies: str = "replies",
         json_default: Callable[[Any], Any] | None = None,
+        worker_name: str | None = None,
     ) -> None:
         """Takes the URLs of one or more brokers. The first call connects.
 
@@ -59,11 +64,13 @@ class AsyncClient:
         timeout: seconds for which the client tries to publish, to settle a job, or to get a reply
         replies: the topic below which replies to requests arrive
         json_default: turns a value that JSON lacks, such as a date, into one that it has, as `default` of json.dumps()
+        worker_name: the name under which operators see this client's workers; HOST:PID by default, and "" sends none
         """
         urls, trust = [brokers] if isinstance(brokers, str) else list(brokers), Trust(tls)
         routes = [Route(url, trust, uses_netrc=not (user or token)) for url in urls or [""]]
         check_timeout(timeout)
-        self._settings = Settings(routes, encode_login(user, password, token), token, timeout, replies, json_default)
+        login = encode_login(user, password, token)
+        self._settings = Settings(routes, login, token, timeout, replies, json_default, worker_name)
         self._sessions: dict[object, Session] = {}
         self._is_closed = False
 
@@ -224,6 +231,10 @@ class AsyncClient:
         session = self._session()
         return await read_retained(session.brokers, session.causality, topic)
 
+    async def message(self, id: str) -> Message:
+        """Returns the stored message with this id, or raises the error "no_message"."""
+        return await read_message(self._session().brokers, id)
+
     def watch(self, filter: str) -> AsyncGenerator[Update, None]:
         """Yields the retained values as soon as all of them are known, and again after each change."""
         return self._iterate(lambda session: Watch(session.brokers, filter))
@@ -266,6 +277,7 @@ class AsyncClient:
             concurrency,
             job_timeout,
             stop_timeout,
+            self._settings.worker_name,
             topic=topic,
             start=encode_moment(start),
             lease=encode_duration(lease),
@@ -332,6 +344,44 @@ class AsyncClient:
         """Removes the group. Its workers end with the error "no_group"."""
         await self._remove(path_of(name), "no_group")
 
+    def jobs(
+        self, group: str, *, state: JobState | Literal["unfinished"] = "unfinished", contains: str | None = None
+    ) -> AsyncGenerator[JobInfo, None]:
+        """Yields the group's jobs in this state, and then ends. Bodies are cut at 4 KiB.
+
+        state: "unfinished" means waiting, leased and retrying together
+        contains: only jobs whose topic or body contains this text
+        """
+        path = path_of(group)
+        return self._iterate(lambda session: JobPages(session.brokers, path, state, contains))
+
+    async def job(self, group: str, id: str) -> JobInfo:
+        """Returns the job with the id of a receipt, or raises the error "no_job"."""
+        return await read_job(self._session().brokers, path_of(group), id)
+
+    async def cancel_jobs(self, group: str, ids: str | Iterable[str]) -> list[JobChange]:
+        """Keeps unfinished jobs from running. A worker that has one of them already may still finish it.
+
+        A job in another state stays as it is, so check `changed`. An unknown id raises the error "no_job".
+        """
+        return await change_jobs(self._session().brokers, f"{path_of(group)}/cancel", ids)
+
+    async def retry_jobs(self, group: str, ids: str | Iterable[str]) -> list[JobChange]:
+        """Ends the delay of retrying jobs, and sends dead ones back under new ids. See also cancel_jobs()."""
+        return await change_jobs(self._session().brokers, f"{path_of(group)}/retry", ids)
+
+    async def discard_jobs(self, group: str, ids: str | Iterable[str]) -> list[JobChange]:
+        """Gives up dead jobs, so that no retry sends them back. See also cancel_jobs()."""
+        return await change_jobs(self._session().brokers, f"{path_of(group)}/discard", ids)
+
+    async def retry_dead(self, group: str) -> int:
+        """Sends all present dead letters back to the group, and returns their number."""
+        return (await change_all_dead(self._session().brokers, f"{path_of(group)}/retry-dead"))["retried"]
+
+    async def discard_dead(self, group: str) -> int:
+        """Gives up all present dead letters, and returns their number."""
+        return (await change_all_dead(self._session().brokers, f"{path_of(group)}/discard-dead"))["discarded"]
+
     async def request(
         self,
         topic: str,
@@ -364,6 +414,7 @@ class AsyncClient:
         session = self._session()
         reply, limits = partial(session.requests.reply, handler), (concurrency, job_timeout, stop_timeout)
         name = group or group_of(filter)
-        worker = Worker(session.brokers, name, reply, *limits, topic=filter, start="1m", lease="5s")
+        worker_name = self._settings.worker_name
+        worker = Worker(session.brokers, name, reply, *limits, worker_name, topic=filter, start="1m", lease="5s")
         worker.judge_timeout = session.requests.judge_timeout
         await session.run_worker(worker)

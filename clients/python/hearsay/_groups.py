@@ -1,6 +1,8 @@
 """The calls for one work group: declaring it, taking its jobs, and settling them."""
 
 import math
+import os
+import socket
 from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import NamedTuple
@@ -47,9 +49,12 @@ class Taker:
     Otherwise, right after a change of brokers, it may mean that the new broker is cut off or behind.
     """
 
-    def __init__(self, brokers: Brokers, path: str, settings: str, is_hurried: bool) -> None:
+    def __init__(self, brokers: Brokers, path: str, settings: str, name: str | None, is_hurried: bool) -> None:
         self._brokers, self._path, self._settings = brokers, path, settings
         self._wait_s = 1 if is_hurried else TAKE_WAIT_S
+        # A taker does not survive fork(), so the process id stays right.
+        name = f"{socket.gethostname()}:{os.getpid()}" if name is None else name
+        self._name_field = b"&worker=" + quote(name, safe=":", errors="replace").encode() if name else b""
         self.scope = Scope()
         self.is_taking = False
         self.check_due_at = monotonic() + READY_CHECK_S
@@ -69,7 +74,7 @@ class Taker:
 
     async def take(self, limit: int, is_stopping: Callable[[], bool]) -> list[Line]:
         """Makes one attempt. After a failure, it prepares the next one, and returns no jobs."""
-        form = b"wait=%d&limit=%d" % (self._wait_s, min(limit, IDS_MAX))
+        form = b"wait=%d&limit=%d%b" % (self._wait_s, min(limit, IDS_MAX), self._name_field)
         try:
             self.is_taking = True
             try:

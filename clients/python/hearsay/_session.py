@@ -24,6 +24,7 @@ class Settings(NamedTuple):
     timeout: float
     replies: str
     json_default: Callable[[Any], Any] | None
+    worker_name: str | None
 
 
 def check_stop_timeout(timeout: object) -> None:

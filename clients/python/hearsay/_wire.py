@@ -12,6 +12,7 @@ from urllib.parse import quote, urlencode
 Duration: TypeAlias = float | timedelta | str  # a number means seconds, and a text looks like "10m"
 Moment: TypeAlias = Duration | datetime  # a duration means this long ago
 Acks: TypeAlias = int | Literal["majority", "all"]
+JobState: TypeAlias = Literal["waiting", "leased", "retrying", "dead", "settled"]
 Line: TypeAlias = dict[str, Any]  # a JSON object from the broker
 
 
@@ -93,6 +94,46 @@ class Job(Message):
     attempt: int = 1
     lease_lost: bool = False  # becomes True when another worker may get the job; a long job can then give up
     stopping: bool = False  # becomes True when the worker stops; a handler that then raises an error costs no attempt
+
+
+@dataclass
+class JobInfo(Message):
+    """A job as an operator sees it. Fields that do not apply in its state are None."""
+
+    id: str = ""
+    state: JobState = "waiting"  # "settled" may mean finished, cancelled, discarded, or retried under a new id
+    attempt: int | None = None  # how many attempts have begun
+    worker: str | None = None  # the worker that has the job, or at which it has last failed
+    broker: str | None = None  # that worker's broker
+    leased_at: datetime | None = None
+    lease_ends: datetime | None = None
+    next_attempt: datetime | None = None
+    reason: str | None = None  # why the last attempt failed
+    failed_at: datetime | None = None
+    letter_id: str | None = None  # the id of the job's dead letter
+    retry_of: str | None = None  # the id of the dead job that was retried as this one
+    whole_bytes: int | None = None  # the size of a body that was cut short; message() returns all of it
+    partial: bool = False  # a broker has not answered, so a leased job may seem to be waiting
+
+    @classmethod
+    def decode(cls, line: Line) -> Self:
+        job = super().decode(line)
+        job.state, job.partial = line["state"], bool(line.get("partial"))
+        for name in "attempt", "worker", "broker", "reason", "letter_id", "retry_of", "whole_bytes":
+            setattr(job, name, line.get(name))
+        for name in "leased_at", "lease_ends", "next_attempt", "failed_at":
+            setattr(job, name, decode_time(line[name]) if line.get(name) else None)
+        return job
+
+
+@dataclass(slots=True)
+class JobChange:
+    """What a call has done to one job."""
+
+    id: str
+    was: JobState
+    changed: bool  # False if the job's state did not suit the call
+    new_id: str | None  # the id under which a dead job runs again
 
 
 class GroupWarning(NamedTuple):

@@ -99,6 +99,7 @@ class Worker:
         concurrency: int,
         job_timeout: float | None,
         stop_timeout: float | None,
+        name: str | None = None,
         **settings: object,
     ) -> None:
         if operator.index(concurrency) < 1:
@@ -112,7 +113,8 @@ class Worker:
         self._job_s = math.inf if job_timeout is None else job_timeout
         self._stop_s = math.inf if stop_timeout is None else stop_timeout
         self._scope = Scope()  # is closed when the worker has ended
-        self._taker = Taker(brokers, path_of(group), encode_form(**settings), is_hurried=self._stop_s < TAKE_WAIT_S)
+        is_hurried = self._stop_s < TAKE_WAIT_S
+        self._taker = Taker(brokers, path_of(group), encode_form(**settings), name, is_hurried)
         self._settler = Settler(brokers, path_of(group), self._scope)
         self._runners = Crew(runtime, concurrency, lambda: self._guard(self._run_jobs))
         self._reporters = Crew(runtime, REPORTERS_MAX, lambda: self._guard(self._report_results))

@@ -7,7 +7,7 @@ const camelCase = name => name.replace(/_(.)/g, (_, letter) => letter.toUpperCas
 
 function encode(_, value) {
   if (value instanceof Uint8Array) return {hex: Array.from(value, byte => byte.toString(16).padStart(2, "0")).join("")};
-  if (value?.changed) return [Object.fromEntries(value.values), value.changed];
+  if (value?.values && value.changed) return [Object.fromEntries(value.values), value.changed];
   if (value?.stream) return [value.stream, value.from, value.to, value.cursor];
   return value?.json ? {...value, body: value.bytes, key_hash: value.keyHash} : value;
 }
@@ -35,8 +35,9 @@ async function perform({client: id, verb, args, options, emit}) {
   const result = client[camelCase(verb)](...args, {...rest, signal});
   if (result instanceof Promise) return result;
   const items = [];
-  for await (const item of result) await (verb === "read" ? items.push(item) : emit(item));
-  if (verb === "read") return items;
+  const ends = verb === "read" || verb === "jobs";
+  for await (const item of result) await (ends ? items.push(item) : emit(item));
+  if (ends) return items;
 }
 
 for (;;) {

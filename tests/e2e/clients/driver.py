@@ -43,7 +43,7 @@ def post(path, *args):
 def perform_blocking(client, verb, args, options, emit):
     result = getattr(clients[client], verb)(*args, **options)
     if verb not in ("follow", "watch"):
-        return list(result) if verb == "read" else result
+        return list(result) if verb in ("read", "jobs") else result
     for item in result:
         emit(item)
 
@@ -57,7 +57,7 @@ async def perform_async(client, verb, args, options, emit):
     args = [functools.partial(asyncio.to_thread, arg) if callable(arg) else arg for arg in args]
     limit_s = options.pop("cancel_after", None)
     result = getattr(clients[client], verb)(*args, **options)
-    if verb == "read":
+    if verb in ("read", "jobs"):
         return [message async for message in result]
     if verb not in ("follow", "watch"):
         async with asyncio.timeout(limit_s):
