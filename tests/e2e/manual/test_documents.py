@@ -316,6 +316,7 @@ def test_the_demonstration(tmp_path):
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "coordinator" in done.stdout and re.search(r"hot .* home/attic +The attic is at 3\d\.\d °C", done.stdout), done.stdout
+    assert re.search(r"dead .* the mailbox is full", done.stdout) and re.search(r"retrying .* is busy", done.stdout), done.stdout
     # Brokers that run already may look for others at these ports: they must not join.
     assert len(set(re.findall(r"in cluster '(run-\d+)'", done.stdout))) == 1, done.stdout
     assert not os.listdir(tmp_path), "it leaves files behind"
