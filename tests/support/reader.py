@@ -19,7 +19,7 @@ from support.documents import steps
 BROKER = re.compile(r"(build/)?hearsay broker(?!.*--check-config)")
 CLIENT = re.compile(r"curl|sqlite3|mosquitto_|\bnc |hearsay (?!broker|init|key|tls)")
 # A person repeats these commands until a message has arrived or the brokers have met.
-READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |grep |(build/)?hearsay (status|clients|topics|history|alarms --)")
+READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |grep |(build/)?hearsay (status|clients|topics|history|alarms --|groups jobs)")
 # These commands wait for messages that their page does not publish, so the reader publishes some.
 WAITS = re.compile(r"hearsay subscribe (?!.*--(count|order|until))|curl -N|wait=60|cat\) \| nc")
 # The shell reports a killed job during whichever command runs when it notices the end.
