@@ -31,6 +31,7 @@ ASKED = {
     "GET /health": ("/health", "", None, 200),
     "GET /ping": ("/ping?verbose=true", "", None, 200),
     "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
+    "GET /messages/{id}": ("/messages/0123456789abcdef-1", "", None, 404),
     "GET /latest": ("/latest?topic=rules/a", "", None, 200),
     "GET /rights": ("/rights", "", None, 200),
     "GET /retained/{filter}": ("/retained/rules/%23", "", None, 200),

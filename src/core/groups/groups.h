@@ -386,7 +386,7 @@ void groups_name_worker(struct groups *gs, uint64_t worker, struct str name);
 
 /* One worker of this broker, as shown to the operator. */
 struct group_worker_load {
-    struct str  name;     /* borrowed until the worker has no wait or lease left */
+    struct str  name;     /* borrowed until the next call that changes the group */
     uint32_t    messages; /* number of messages that the worker holds */
     struct mono since;    /* start of the worker's oldest lease, or else of its wait */
 };

@@ -161,7 +161,7 @@ jobs_remember_failure(struct group *g, struct group_item *it, const char *reason
     f->item               = it;
     f->attempt            = it->attempt;
     f->at                 = gs->now;
-    memcpy(f->worker, it->by->name, sizeof f->worker);
+    memcpy(f->worker, it->by_name->text, sizeof f->worker);
     memcpy(f->reason, text.p, text.n);
     list_push_back(&gs->failures, &f->in);
     gs->failure_count++;
@@ -230,7 +230,7 @@ put_attempts(struct buf *b, const struct group_item *it, struct str broker, stru
                                              .ago_ms  = mono_since(now, it->since),
                                              .left_ms = mono_since(it->until, now),
                                              .broker  = broker,
-                                             .worker  = str_of(it->by->name),
+                                             .worker  = str_of(it->by_name->text),
                                              .reason  = STR("")});
     if (it->failure)
         put_attempt(b, &(struct job_attempt){.mark       = it->mark,

@@ -54,6 +54,7 @@ lease_end(struct group *g, struct group_item *it)
     it->is_ending = false;
     it->worker    = 0;
     worker_drop(g->all, it->by);
+    worker_name_drop(it->by_name);
     it->by = NULL;
     if (it->how.reason)
         set_reason(it, NULL);
@@ -191,6 +192,8 @@ static void
 begin_lease(struct group *g, struct group_item *it, struct group_worker *by, struct mono until)
 {
     by->uses++;
+    by->name->uses++;
+    it->by_name           = by->name;
     it->worker            = by->id;
     it->by                = by;
     it->since             = g->all->now;

@@ -131,6 +131,7 @@ struct group_item {
     struct list          lease; /* in group.leases while the message is leased */
     uint64_t             worker;
     struct group_worker *by;      /* NULL: the message is not leased */
+    struct worker_name  *by_name; /* likewise */
     uint64_t             attempt; /* number of the current attempt, from 1 */
     uint64_t             grant;   /* the lease's token without the attempt; 0: it was adopted */
     struct mono          since, until;   /* start and expiry of the lease */
@@ -148,16 +149,23 @@ struct group_item {
     } how;
 };
 
+/* A proxy may send the takes of several workers over one connection, so each lease keeps the name
+ * under which it was taken. */
+struct worker_name {
+    uint32_t uses;
+    char     text[GROUP_WORKER_BYTES];
+};
+
 /* A worker of this broker.  The struct exists while the worker waits or holds a message. */
 struct group_worker {
-    uint64_t    id;
-    uint32_t    uses;  /* reference count: one for each wait and each lease */
-    struct list waits; /* its waits, linked by group_waiter.in_worker */
-    char        name[GROUP_WORKER_BYTES];
-    uint64_t    grace_ms; /* see groups_set_worker_grace() */
-    struct mark suspect;  /* the last one that it was given */
-    uint64_t    round;    /* the last call of group_list_workers() that listed it */
-    uint32_t    index;    /* its index in that list */
+    uint64_t            id;
+    uint32_t            uses;     /* reference count: one for each wait and each lease */
+    struct list         waits;    /* its waits, linked by group_waiter.in_worker */
+    struct worker_name *name;     /* of its last take */
+    uint64_t            grace_ms; /* see groups_set_worker_grace() */
+    struct mark         suspect;  /* the last one that it was given */
+    uint64_t            round;    /* the last call of group_list_workers() that listed it */
+    uint32_t            index;    /* its index in that list */
 };
 
 /* The wait of one worker for messages of one group. */
@@ -537,6 +545,13 @@ struct group_worker *worker_keep(struct groups *gs, uint64_t id);
 struct group_worker *worker_find(const struct groups *gs, uint64_t id);
 /* Drops a reference, and frees the worker with the last one. */
 void worker_drop(struct groups *gs, struct group_worker *w);
+
+static inline void
+worker_name_drop(struct worker_name *name)
+{
+    if (--name->uses == 0)
+        mem_free(name);
+}
 
 /* ---- groups_dispatcher.c ---- */
 

@@ -19,13 +19,22 @@ worker_find(const struct groups *gs, uint64_t id)
     return map_find(&gs->workers, hash_of(id), has_id, &id);
 }
 
+static struct worker_name *
+new_name(void)
+{
+    struct worker_name *name = mem_new(sizeof *name);
+    name->uses               = 1;
+    return name;
+}
+
 struct group_worker *
 worker_keep(struct groups *gs, uint64_t id)
 {
     struct group_worker *w = worker_find(gs, id);
     if (!w) {
-        w     = mem_new(sizeof *w);
-        w->id = id;
+        w       = mem_new(sizeof *w);
+        w->id   = id;
+        w->name = new_name();
         list_init(&w->waits);
         map_add(&gs->workers, hash_of(id), w);
     }
@@ -39,6 +48,7 @@ worker_drop(struct groups *gs, struct group_worker *w)
     if (--w->uses > 0)
         return;
     map_remove(&gs->workers, hash_of(w->id), w);
+    worker_name_drop(w->name);
     mem_free(w);
 }
 
@@ -46,12 +56,16 @@ void
 groups_name_worker(struct groups *gs, uint64_t worker, struct str name)
 {
     struct group_worker *w = worker_keep(gs, worker);
-    size_t               n = sizeof w->name - 1;
+    size_t               n = GROUP_WORKER_BYTES - 1;
     while (n > 0 && n < name.n && (name.p[n] & 0xc0) == 0x80) /* do not cut a UTF-8 character */
         n--;
     name = str_cut(name, 0, n);
-    memset(w->name, 0, sizeof w->name);
-    memcpy(w->name, name.p, name.n);
+    if (w->name->uses > 1) {
+        worker_name_drop(w->name);
+        w->name = new_name();
+    }
+    memcpy(w->name->text, name.p, name.n);
+    w->name->text[name.n] = '\0';
     worker_drop(gs, w);
 }
 
@@ -86,7 +100,7 @@ list_worker(struct listing *l, struct group_worker *w, struct mono since, uint32
         w->round = l->round;
         w->index = l->count++;
         if (w->index < l->most)
-            l->at[w->index] = (struct group_worker_load){str_of(w->name), 0, since};
+            l->at[w->index] = (struct group_worker_load){str_of(w->name->text), 0, since};
     }
     if (w->index < l->most)
         l->at[w->index].messages += messages;
@@ -115,6 +129,6 @@ group_lease_holder(const struct group *g, struct mark m, struct group_worker_loa
     const struct group_item *it = group_item(g, m);
     if (!it || !it->by)
         return false;
-    *load = (struct group_worker_load){str_of(it->by->name), 1, it->since};
+    *load = (struct group_worker_load){str_of(it->by_name->text), 1, it->since};
     return true;
 }

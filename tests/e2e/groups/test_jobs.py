@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support import releases
-from support.cluster import free_ports, wait_for
+from support.cluster import Http, free_ports, wait_for
 from support.groups import call, done, make, show, take, wait_group
 from support.rights import ADMIN_LOGIN, add_user, ask, authorization, start_closed
 
@@ -151,6 +151,15 @@ def test_chosen_dead_letters_are_retried_or_discarded(broker):
     assert call(broker, "g/discard-dead", id=others[0]).status == 400
     assert call(broker, "g/discard-dead").json() == {"discarded": 3}
     assert call(broker, "g/retry-dead").json()["retried"] == 0 and show(broker)["dead"] == 0
+
+
+def test_each_job_names_its_own_worker_behind_a_proxy(broker):
+    # Broken if a take renames the earlier leases of its connection.
+    make(broker)
+    ids = [broker.publish("t/a", "x")["id"] for _ in range(2)]
+    with Http(broker.port) as shared:
+        assert [shared("POST", f"/groups/g/take?worker={name}", "").status for name in "ab"] == [200, 200]
+    assert [job_of(broker, job_id)["worker"][:3] for job_id in ids] == ["a (", "b ("]
 
 
 def test_a_dead_job_outlasts_its_message(broker):
