@@ -68,6 +68,7 @@ detach(struct broker *b, uint32_t i, enum link_state next)
     bool         was_up = l->state == LINK_UP;
     if (was_up) {
         roster_link_down(&b->roster, b->now, l->member);
+        lag_await_heads(&b->lag, l->member, l->heard);
         compare_link_down(&b->compare, i);
         gossip_link_down(&b->gossip, &b->journal, i, b->now);
         spares_link_closed(b, i);
@@ -298,10 +299,7 @@ on_members(struct broker *b, uint32_t i, const struct frame *f)
 static void
 on_heads(struct broker *b, uint32_t i, const struct frame *f)
 {
-    struct link *l = &b->link[i];
-    if (l->busy_since.ms != 0 && mono_since(b->now, l->busy_since) > b->lag.heads_late_ms)
-        b->lag.heads_late_ms = mono_since(b->now, l->busy_since);
-    l->busy_since = (struct mono){0};
+    lag_on_heads(&b->lag, b->link[i].member, b->now);
     gossip_on_heads(&b->gossip, &b->journal, i, &f->heads, b->now);
     cluster_election(b, i, f);
 }
@@ -513,10 +511,11 @@ link_bytes(struct broker *b, uint32_t i, enum frame_kind kind, struct mark first
 {
     CHECK(i < LINKS_MAX);
     note_heard(b, &b->link[i]);
-    if (kind == FRAME_PUSH && b->link[i].busy_since.ms == 0)
-        b->link[i].busy_since = b->now;
-    if (b->link[i].state == LINK_UP)
-        gossip_on_bytes(&b->gossip, &b->journal, i, kind, first, b->now);
+    if (b->link[i].state != LINK_UP)
+        return;
+    if (kind == FRAME_PUSH)
+        lag_await_heads(&b->lag, b->link[i].member, b->now);
+    gossip_on_bytes(&b->gossip, &b->journal, i, kind, first, b->now);
 }
 
 void

@@ -84,7 +84,6 @@ struct link {
     bool                answered; /* a ping, since the last tick */
     uint32_t            rival_of; /* RIVAL: the older link */
     uint64_t            rival_ping;
-    struct mono         busy_since; /* a long batch began, and no HEADS have followed; or 0 */
     struct frame_health our_health, their_health; /* UP: as last sent, and as last received */
 };
 

@@ -233,7 +233,7 @@ review_health(struct broker *b)
     for (uint32_t i = 0; i < b->link_end; i++)
         if (b->gossip.link[i].up && b->gossip.link[i].told_all)
             peers |= 1u << b->gossip.link[i].member;
-    lag_review(&b->lag, &b->journal, peers, b->now);
+    lag_review(&b->lag, &b->journal, peers, roster_reachable(&b->roster, b->now), b->now);
     readiness_tell(b);
     send_health(b);
 }

@@ -56,7 +56,7 @@ check_round(struct lag *lag, const struct lag_round *round, const struct journal
 static void
 begin_round(const struct lag *lag, struct lag_round *round, const struct journal *j, uint32_t slot)
 {
-    /* A partition also delays HEADS, so the missing messages always get LAG_LEVEL_MS to arrive. */
+    /* However late the HEADS are, the missing messages get LAG_LEVEL_MS to arrive. */
     const uint64_t late_ms_max = LAG_BEHIND_MS - LAG_LEVEL_MS;
     const uint64_t late_ms = lag->heads_late_ms < late_ms_max ? lag->heads_late_ms : late_ms_max;
     const struct stream *s;
@@ -126,7 +126,24 @@ review_own_line(struct lag *lag, const struct journal *j, uint32_t peers, uint64
 }
 
 void
-lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono now)
+lag_await_heads(struct lag *lag, uint32_t slot, struct mono since)
+{
+    if (lag->heads_awaited_since[slot].ms == 0)
+        lag->heads_awaited_since[slot] = since;
+}
+
+void
+lag_on_heads(struct lag *lag, uint32_t slot, struct mono now)
+{
+    struct mono *since = &lag->heads_awaited_since[slot];
+    if (since->ms != 0 && mono_since(now, *since) > lag->heads_late_ms)
+        lag->heads_late_ms = mono_since(now, *since);
+    *since = (struct mono){0};
+}
+
+void
+lag_review(struct lag *lag, const struct journal *j, uint32_t peers, uint32_t reachable,
+           struct mono now)
 {
     uint64_t passed_ms = mono_since(now, lag->looked_at);
     uint32_t judged    = peers != 0 ? peers | 1u << ROSTER_SELF : 0;
@@ -134,6 +151,8 @@ lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono
     lag->looked_at     = now;
     lag->behind &= judged;
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
+        if (!((reachable | peers) >> slot & 1))
+            lag->heads_awaited_since[slot] = (struct mono){0};
         if (judged >> slot & 1)
             review_member(lag, j, slot, peers, passed_ms);
         else

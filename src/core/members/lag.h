@@ -9,9 +9,10 @@
  * Each broker judges itself and its linked peers, from their HEADS.  It therefore also notices a
  * peer that does not know of its own lack, for example because that peer refuses a stream.
  *
- * On a line that has suddenly become narrow, HEADS wait behind the bytes that are under way.  The
- * receiver then learns late of its own lack, so it counts that delay as part of its round.  It also
- * learns late what the sender has, so it gives way unless the sender itself says that it lags.
+ * On a line that has suddenly become narrow, HEADS wait behind the bytes that are under way, or the
+ * line drops so much that its link closes.  The receiver then learns late of its own lack, so it
+ * counts that delay as part of its round.  It also learns late what the sender has, so it gives way
+ * unless the sender itself says that it lags.
  *
  * If several brokers wait for the same messages, the sender's uplink may be the bottleneck, or the
  * lines of the receivers.  A further round tells these apart.  It wants only messages that two
@@ -46,13 +47,19 @@ struct lag {
     struct mono looked_at;
     /* The highest stamp among the streams that peers with a shorter quiet time have retired.  The
      * journal ignores those retirements.  The owner raises this stamp. */
-    uint64_t retired_stamp;
-    /* For how long batches have held up the newest HEADS.  The owner raises this, too. */
-    uint64_t heads_late_ms;
+    uint64_t    retired_stamp;
+    struct mono heads_awaited_since[MEMBERS_MAX]; /* 0: nothing holds that member's HEADS up */
+    uint64_t    heads_late_ms;                    /* the longest such wait since the last review */
 };
 
-/* Call this about once a second.  `peers` are the linked members that have told their heads. */
-void lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono now);
+/* Notes that a long batch, or the loss of its link, has held up the member's HEADS since then. */
+void lag_await_heads(struct lag *lag, uint32_t slot, struct mono since);
+void lag_on_heads(struct lag *lag, uint32_t slot, struct mono now);
+/* Call this about once a second.  `peers` are the linked members that have told their heads.  The
+ * wait for a member that is neither linked nor `reachable` does not count, because a partition is
+ * no illness. */
+void lag_review(struct lag *lag, const struct journal *j, uint32_t peers, uint32_t reachable,
+                struct mono now);
 /* Returns true if this broker is behind, or has lacked a message for longer than LAG_LEVEL_MS. */
 bool lag_is_noticeable(const struct lag *lag);
 void lag_fini(struct lag *lag);

@@ -34,7 +34,7 @@ pass_seconds(struct lag_fixture *f, int seconds, uint64_t own_rate, uint64_t pee
         f->stream->held = f->stream->visible = f->stream->durable += own_rate;
         f->stream->known[PEER] += peer_rate;
         f->now = mono_after(f->now, 1000);
-        lag_review(&f->lag, &f->journal, PEER_BIT, f->now);
+        lag_review(&f->lag, &f->journal, PEER_BIT, PEER_BIT, f->now);
     }
     return f->lag.behind;
 }
@@ -125,7 +125,7 @@ test_messages_that_wait_for_the_own_disk_are_not_lacked(void **state)
     open_fixture(&f);
     f.stream->held = f.stream->known[PEER] = 1;
     for (f.now.ms = 0; f.now.ms <= LAG_BEHIND_MS; f.now.ms += 1000)
-        lag_review(&f.lag, &f.journal, PEER_BIT, f.now);
+        lag_review(&f.lag, &f.journal, PEER_BIT, PEER_BIT, f.now);
     assert_int_equal(f.lag.behind, 0);
     close_fixture(&f);
 }

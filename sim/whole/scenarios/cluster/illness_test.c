@@ -160,6 +160,26 @@ SCENARIO(work_goes_on_if_two_brokers_are_far_behind)
     expect_work_to_go_on_at(A);
 }
 
+/* A line that drops a burst may stay silent until its link closes.  C learns only afterwards what
+ * it lacks, although A has been reachable through B. */
+SCENARIO(the_time_without_a_link_counts_towards_being_behind)
+{
+    start_cluster(3);
+    hang_up(expect_http(201, A, "POST /topics/t?acks=all", "no broker is empty"));
+    world_run_for(10000);
+    net_narrow(A, B, NARROW_BYTES_PER_S / 4);
+    net_narrow(C, B, NARROW_BYTES_PER_S / 4);
+    net_narrow(A, C, NARROW_BYTES_PER_S);
+    send_ballast(C);
+    world_run_for(30000); /* B has given way by now */
+    net_cut(A, C);
+    send_ballast(A);
+    world_run_for(12000);
+    net_heal(A, C);
+    world_run_for(12000);
+    hang_up(expect_http(503, C, "GET /readyz", ""));
+}
+
 SCENARIO(work_does_not_move_behind_a_narrow_uplink)
 {
     start_cluster(3);
