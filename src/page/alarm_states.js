@@ -6,7 +6,7 @@ import {readRange} from "./messages.js";
 import {now} from "./words.js";
 
 /**
- * @typedef {{alarm: string, topic: string, message: string, since: string, fields: string[]}} AlarmState
+ * @typedef {{alarm: string, topic: string, message: string, since: string, fields: string[], lacksData: boolean}} AlarmState
  * @typedef {{alarm: string, until: string, topic?: string}} Mute
  * @typedef {{since: number, until: number}} Span
  * @typedef {Span & {topic: string, message: string, isOver: boolean}} Episode
@@ -21,14 +21,15 @@ const PAST_MAX = 400;
  * @param {any} state
  * @returns {AlarmState}
  */
-function checked({alarm, topic, message, since, fields}) {
+function checked({alarm, topic, message, since, fields, reason}) {
   const text = (/** @type {unknown} */ content) => (typeof content === "string" ? content.toWellFormed() : "");
   return {
     alarm: text(alarm),
     topic: text(topic),
     message: text(message) || text(topic),
     since: text(since),
-    fields: Array.isArray(fields) ? fields : [],
+    fields: Array.isArray(fields) ? fields.map(text) : [],
+    lacksData: reason === "no-data",
   };
 }
 

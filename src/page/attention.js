@@ -5,7 +5,7 @@
 import {readAlarms, watches} from "./alarm_states.js";
 import {events, mayList, rights} from "./broker.js";
 import {conditionOf, findByClients, findByTopics} from "./devices.js";
-import {devices as allDevices} from "./directory.js";
+import {devices as allDevices, expectFields} from "./directory.js";
 import {age, fill, findAs, hashOf, link, make, many, pause, repeat, visible} from "./words.js";
 
 /**
@@ -41,6 +41,8 @@ export const allGaps = () => [...deviceCheck.gaps, ...clientCheck.gaps];
 async function findAlarms(signal) {
   const {on, muted} = await readAlarms(signal);
   on.sort((a, b) => Date.parse(b.since) - Date.parse(a.since));
+  // A condition with several fields may be true although some of them never come.
+  expectFields(on.filter(({lacksData, fields}) => lacksData || fields.length === 1));
   const findings = on.map(({alarm, topic, message, since}) => ({
     name: message,
     time: since,

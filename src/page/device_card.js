@@ -2,10 +2,19 @@
 
 import {labelOfAlarm, watches} from "./alarm_states.js";
 import {absenceAt} from "./devices.js";
-import {hashOfDevice} from "./directory.js";
+import {hashOfDevice, meaningOf} from "./directory.js";
 import {editNames} from "./name_form.js";
 import {isMeter, rankOf} from "./readings.js";
-import {connectionOf, describe, isExpired, isUnchecked, lacksReading, mayAlert, offlineSince} from "./values.js";
+import {
+  connectionOf,
+  describe,
+  isExpired,
+  isMeasured,
+  isUnchecked,
+  lacksReading,
+  mayAlert,
+  offlineSince,
+} from "./values.js";
 import {shortNameOf, statesAtZeroAndOne, withUnit} from "./values.js";
 import {age, button, count, hashOf, inHash, link, make, setText, visible} from "./words.js";
 
@@ -17,6 +26,7 @@ import {age, button, count, hashOf, inHash, link, make, setText, visible} from "
  */
 
 const ROWS_OPEN = 10;
+const STOPPED_MS = 3600000;
 const LOW_BATTERY = "Low battery";
 const EMPTY_ROW = make("a", "", make("span"), make("b")); // cloning is faster than building thousands of rows
 
@@ -146,7 +156,10 @@ export class Card {
       .map(topic => snapshot.messages.get(topic)?.time ?? "")
       .reduce((a, b) => (a > b ? a : b), "");
     this.connection = connectionOf(device, snapshot);
-    this.alarms = alarms.filter(alarm => sources.some(one => one.topic === alarm.topic && watches(alarm, one)));
+    // A field that is no device's value, such as a text, belongs to the devices of its topic.
+    const isOwn = (/** @type {AlarmState} */ alarm, /** @type {{topic: string, field: string}} */ source) =>
+      watches(alarm, source) || !alarm.fields.some(field => meaningOf(alarm.topic, field));
+    this.alarms = alarms.filter(alarm => sources.some(one => one.topic === alarm.topic && isOwn(alarm, one)));
     this.alerts = device.values
       .filter(value => mayAlert(value) && this.describe(value).isTrouble)
       .map(value =>
@@ -172,6 +185,17 @@ export class Card {
     return values.some(isUnchecked) ? "not checked" : "";
   }
 
+  /**
+   * Returns the age of a reading that its topic's later messages lack, if it might be mistaken for a current one.
+   * @param {Value} value
+   */
+  #ageIfStopped(value) {
+    const time = this.snapshot.readingOf(value)?.time ?? "";
+    const behindMs = Date.parse(this.snapshot.messages.get(value.topic)?.time ?? "") - Date.parse(time);
+    const lacksData = this.alarms.some(alarm => alarm.lacksData && watches(alarm, value));
+    return time && (lacksData || (isMeasured(value) && behindMs > STOPPED_MS)) ? `${age(time)} ago` : "";
+  }
+
   /** @param {Row} row */
   #paintRow(row) {
     const {value} = row;
@@ -180,9 +204,11 @@ export class Card {
     const isStale = isOffline || this.#isExpired(value);
     const tone = shown.isTrouble || this.alarms.some(alarm => watches(alarm, value)) ? "bad" : shown.isOn ? "on" : "";
     const text = isOffline ? "offline" : withUnit(shown);
-    if (row.look === text + tone + isStale) return;
-    row.look = text + tone + isStale;
+    const stopped = this.#ageIfStopped(value);
+    if (row.look === text + tone + isStale + stopped) return;
+    row.look = text + tone + isStale + stopped;
     row.content.textContent = text;
+    if (stopped) row.content.append(make("small", "", stopped));
     if (row.content.className !== tone) row.content.className = tone;
     if (isStale || row.link.className) row.link.classList.toggle("stale", isStale);
     row.link.href = hrefOf(value, shown.number !== undefined || value.unit !== "");

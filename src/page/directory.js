@@ -40,6 +40,8 @@ let meanings = new Map();
 let willOwners = new Map();
 /** @type {Set<string>} the topics that the user has opened */
 const wanted = new Set();
+/** @type {Map<string, string[]>} by topic, the fields that are values even if no message has them */
+let expected = new Map();
 let builtRevision = 0;
 let omission = "";
 let looking = Promise.resolve();
@@ -103,6 +105,9 @@ export function foreseeValues(topic, fields) {
   return describeByMaker(topic, unseen, house)?.values ?? guessValues(topic, unseen);
 }
 
+/** @type {(field: string) => [string, string]} */
+const withoutReading = field => [field, "unavailable"];
+
 /** Returns what all sources say, in the order of their precedence. */
 function collectParts() {
   const topics = [...entries.keys()].sort();
@@ -120,6 +125,12 @@ function collectParts() {
   const sorted = new Map(
     [...samples].sort(([a], [b]) => Number(COPIES.test(a)) - Number(COPIES.test(b)) || (a < b ? -1 : 1)),
   );
+  for (const [topic, fields] of expected) {
+    const sample = sorted.get(topic);
+    if (!sample) continue;
+    const absent = fields.filter(field => field && !sample.fields.has(field));
+    sorted.set(topic, {...sample, fields: new Map([...sample.fields, ...absent.map(withoutReading)])});
+  }
   for (const part of [...others, ...describeTopics(sorted, house, topic => Boolean(namesAt(topic)?.name))]) {
     if (byTopic.has(part.values[0]?.topic)) continue;
     parts.push({...part, ids: part.ids.flatMap(id => [discovered.get(id) ?? [], `topic ${id}`].flat())});
@@ -263,6 +274,24 @@ export function refresh(topic) {
   if (topic) wanted.add(topic);
   return look(true);
 }
+
+/**
+ * Keeps the fields that alarms are about among the values, even if their last message has left the log.
+ * @param {{topic: string, fields: string[]}[]} alarms
+ */
+export function expectFields(alarms) {
+  const before = expected;
+  expected = new Map();
+  for (const {topic, fields} of alarms) expected.set(topic, [...(expected.get(topic) ?? []), ...fields]);
+  const isNew = (/** @type {string} */ topic, /** @type {string} */ field) =>
+    field && !before.get(topic)?.includes(field) && samples.get(topic)?.fields.has(field) === false;
+  if (!alarms.some(({topic, fields}) => fields.some(field => isNew(topic, field)))) return;
+  builtRevision = -1;
+  look(false);
+}
+
+/** @type {(topic: string) => string[]} */
+export const expectedAt = topic => expected.get(topic) ?? [];
 
 /**
  * Keeps the directory current, and sends the event "announced" after each change. It resolves after the first reading,

@@ -1,14 +1,15 @@
 // Finds the topics whose newest message may lack a field, and reads their earlier messages. Otherwise, a sensor that
-// reports a leak and then only its signal would look dry.
+// reports a leak and then only its signal would look dry, and a probe that has died would vanish from its device.
 //
-// The descriptions and the list of series tell which fields a topic has. If the recent messages lack one that may alert,
-// GET /series supplies its newest value. Without statistics, the broker has to read its log for that answer, and also
-// to name the fields, so the web UI only asks while the log is short.
+// The descriptions and the list of series tell which fields a topic has. If the recent messages lack one, GET /series
+// supplies its newest value. Without statistics, the broker has to read its log for that answer, and also to name the
+// fields, so the web UI only asks while the log is short.
 
 import {askJson, inPath} from "./broker.js";
 import * as catalog from "./catalog.js";
-import {foreseeValues, refresh, valuesAt} from "./directory.js";
+import {expectedAt, foreseeValues, meaningOf, refresh, valuesAt} from "./directory.js";
 import {numberOf} from "./fields.js";
+import {isNoise} from "./guesses.js";
 import {DESCRIBING_FIELDS} from "./makers.js";
 import {readRange} from "./messages.js";
 import {listSeries, recall, recalled, RECENT} from "./newest.js";
@@ -19,6 +20,7 @@ import {mayAlert, statesAtZeroAndOne} from "./values.js";
 
 const TOPICS_EACH_LOOK = 50;
 const ALERT_MESSAGES = 1000; // a series lacks words such as "low", so the search for an alert goes further back
+const STOPPED_MAX = 10; // fields of one topic that cannot alert; some topics have a new key in each message
 const SCANNED_MAX = 2e7; // the messages in the log, times the topics for which the broker may have to read them
 const EARLY_MS = 60000; // a reading's own time may precede that of its message
 
@@ -37,7 +39,7 @@ const alertsAt = (topic, fields = []) =>
 const isSkipped = ({readings, skippedUntil}, field) => (readings.get(field)?.time ?? "") < skippedUntil;
 
 /**
- * Adds the newest value of each alert that recall() may have skipped.
+ * Adds the newest value of each alert that recall() may have skipped, and of the fields that it has never seen.
  * @param {string} topic
  * @param {Recalled} known
  * @param {string[]} [listed] the topic's fields in the statistics
@@ -50,9 +52,12 @@ async function searchSeries(topic, known, listed) {
   /** @type {string[]} the broker names the fields if the requested one does not exist */
   const fields = listed ?? (await readSeries(topic, "?", start)).fields ?? [];
   const alerts = alertsAt(topic, fields);
+  const stopped = fields.filter(field => field && !readings.has(field) && !isNoise(field)).slice(0, STOPPED_MAX);
+  const wanted = new Set([...expectedAt(topic), ...stopped]);
   for (const field of fields.filter(one => isSkipped(known, one))) {
-    const value = alerts.find(one => one.field === field);
-    if (!value && !DESCRIBING_FIELDS.test(field)) continue;
+    const alert = alerts.find(one => one.field === field);
+    if (!alert && !wanted.has(field) && !DESCRIBING_FIELDS.test(field)) continue;
+    const value = alert ?? meaningOf(topic, field);
     let since = Date.parse(readings.get(field)?.time ?? "") + 1 || start;
     // The second request finds the time within the last step.
     for (let i = 0, until; i < 2; i++) {
@@ -102,7 +107,8 @@ export async function recallPartial(snapshot) {
       ? seen && listed.some(field => field && !seen.has(field))
       : (!last || mayScan) && seen?.size && !seen.has("");
     const hasChanged = last !== lsn || known?.listedCount !== listed?.length;
-    if (hasChanged && (lacksAlert || mayLackField || (known && mayHideAlert(topic, known, listed))))
+    const lacksAlarmed = !known && time && expectedAt(topic).some(field => !snapshot.readingOf({topic, field}));
+    if (hasChanged && (lacksAlert || lacksAlarmed || mayLackField || (known && mayHideAlert(topic, known, listed))))
       due.push({topic, lsn, last, listed, lacksAlert});
   }
   due.sort((a, b) => a.last - b.last || Number(b.lacksAlert) - Number(a.lacksAlert));
