@@ -10,12 +10,13 @@ let exact; // the first use of Intl is slow, so only a chart makes it
 export const tickText = value => Math.abs(value) >= 1e12 ? value.toExponential(2) : (exact ??= new Intl.NumberFormat("en", {maximumSignificantDigits: 12})).format(value + 0);
 
 /** Returns `intervals` + 1 round values that enclose the given ones. Two axes with as many intervals can share their grid lines. */
-export function valueTicks(min, max, intervals) {
+export function valueTicks(min, max, intervals, isWhole = false) {
   const margin = max - min <= Math.max(Math.abs(max) * 1e-9, 1e-100) ? Math.max(Math.abs(max) / 100, 1) : 0;
   const low = min >= 0 ? Math.max(min - margin, 0) : min - margin, high = max + margin;
   for (let power = 10 ** Math.floor(Math.log10((high - low) / intervals)); ; power *= 10)
     for (const step of [1, 1.5, 2, 2.5, 3, 4, 5].map(n => n * power)) {
       const first = Math.floor(low / step);
+      if (isWhole && !Number.isInteger(step)) continue;
       if ((first + intervals) * step >= high) return Array.from({length: intervals + 1}, (_, i) => (first + i) * step);
     }
 }

@@ -1,7 +1,8 @@
 // The MQTT clients of all brokers. Administrators also see the last refusals, and can disconnect a client.
 
 import {ask, askJson, inPath, rights} from "./broker.js";
-import {age, button, count, dateAndTime, duration, fillTable, find, make, many, perSecond, visible} from "./words.js";
+import {loadPrograms} from "./programs.js";
+import {age, button, count, dateAndTime, duration, fillTable, find, make, many, perSecond, twoLines, visible} from "./words.js";
 
 const PART = 100, REFUSALS = 50, TYPING_MS = 250, NAME_MAX = 200;
 const wait = 3; // seconds for which the broker waits for the others
@@ -15,7 +16,6 @@ const search = find("client-id"), note = find("clients-note"), more = find("clie
 let sessions = [], next = null, typing;
 let serial = 0; // of the newest load, which alone may change the view
 
-const twoLines = (first, second) => make("div", "", make("div", "", first), make("div", "note", second));
 const nameOf = s => visible(s.client.length > NAME_MAX ? `${s.client.slice(0, NAME_MAX)}…` : s.client);
 
 async function kick(s, endsSession) {
@@ -97,6 +97,7 @@ async function loadSessions(listed, from) {
 async function load() {
   const own = ++serial;
   clearTimeout(typing);
+  loadPrograms(search.value.trim());
   const answer = rights.admin ? await askJson(`refusals?${query()}&limit=${REFUSALS}`, {wait}).catch(() => null) : null;
   if (own !== serial) return;
   const refusals = answer?.refusals ?? [];

@@ -2,7 +2,7 @@
 
 import {askJson, events, isHome, isLost, knows, learnRights, nameOf, rights} from "./broker.js";
 import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
-import {count, duration, find, many, repeat} from "./words.js";
+import {count, duration, find, many, repeat, setText} from "./words.js";
 
 const LOOK_MS = 2000;
 
@@ -36,6 +36,12 @@ export function judgeBrokers(c) {
   return ["", alone ? "The broker is running" : `All ${count(c.members.length)} brokers are connected`];
 }
 
+/** Returns each member's version while they differ, and otherwise the version of this broker. */
+export function describeVersions(c) {
+  if (!c.members.some(m => m.version)) return `${nameOf(c.self)}, version ${c.version}`;
+  return `The versions differ: ${c.members.map(m => `${nameOf(m)} runs ${m.version ?? "an unknown version"}`).join(", ")}.`;
+}
+
 function judge(c) {
   const verdict = judgeBrokers(c), failing = connectorsOf(c).find(isFailing);
   if (failing && verdict[0] !== "bad") return ["warn", `The ${failing.kind} “${failing.name}” is ${failing.state}${failing.place}`];
@@ -62,6 +68,7 @@ async function look() {
     document.body.classList.toggle("alone", !(cluster?.members.length > 1));
     if (!cluster) return isLost() ? undefined : say("none", "");
     knows(cluster);
+    for (const label of document.querySelectorAll(".scope.own")) setText(label, cluster.members.length > 1 ? `this broker, ${nameOf(cluster.self)}` : "this broker");
     const [kind, words] = judge(cluster);
     say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(cluster.self)}. ${words}`);
   } catch (problem) {

@@ -1,19 +1,16 @@
-// The buttons that pause, resume and rewind a work group, and retry its dead letters.
+// The buttons that pause, resume and rewind a work group.
 
 import {askJson, inPath} from "./broker.js";
 import {findAs, many} from "./words.js";
 
 const CHANGE_S = 15;
-const RETRY_S = 3600;
 
 const pause = findAs("group-pause", HTMLButtonElement);
-const retry = findAs("dead-retry", HTMLButtonElement);
 const rewind = findAs("rewind-go", HTMLButtonElement);
 const dialog = findAs("rewind", HTMLDialogElement);
 const start = findAs("rewind-start", HTMLSelectElement);
 const time = findAs("rewind-time", HTMLInputElement);
 const groupSaid = findAs("group-said", HTMLElement);
-const deadSaid = findAs("dead-said", HTMLElement);
 const rewindProblem = findAs("rewind-problem", HTMLElement);
 
 /** @typedef {{group: string, paused?: boolean, hook?: boolean}} Group */
@@ -28,7 +25,7 @@ let warnedOf = "";
  */
 export function offerActions(group) {
   if (group.group !== shown.group) {
-    groupSaid.textContent = deadSaid.textContent = "";
+    groupSaid.textContent = "";
     dialog.close();
   }
   shown = group;
@@ -41,14 +38,13 @@ export function offerActions(group) {
  * @param {string} call
  * @param {HTMLButtonElement} button
  * @param {HTMLElement} said gets the reason for a failure
- * @returns {Promise<{paused: boolean, retried: number, skipped?: number, counting?: boolean} | undefined>}
+ * @returns {Promise<{paused: boolean, skipped?: number, counting?: boolean} | undefined>}
  */
 async function post(call, button, said) {
   const name = shown.group;
-  const wait = button === retry ? RETRY_S : CHANGE_S;
   button.disabled = true;
   try {
-    const answer = await askJson(`groups/${inPath(name)}/${call}`, {method: "POST", wait, once: true});
+    const answer = await askJson(`groups/${inPath(name)}/${call}`, {method: "POST", wait: CHANGE_S, once: true});
     if (shown.group === name) return answer;
   } catch (problem) {
     if (shown.group === name) said.textContent = problem instanceof Error ? problem.message : String(problem);
@@ -62,12 +58,6 @@ pause.addEventListener("click", async () => {
   if (!answer) return;
   groupSaid.textContent = "";
   offerActions({...shown, paused: answer.paused});
-});
-
-retry.addEventListener("click", async () => {
-  deadSaid.textContent = "Sending…";
-  const answer = await post("retry-dead", retry, deadSaid);
-  if (answer) deadSaid.textContent = `Retried ${many(answer.retried, "dead letter")}.`;
 });
 
 function forgetWarning() {

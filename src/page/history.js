@@ -1,26 +1,36 @@
 // Searches the stored messages, the newest first.  The broker finds the topics and the time; the text is looked for here, page by page.
+// A text that is the id of a message also finds that message, whatever its topic and time.
 
 import {events, rights} from "./broker.js";
-import {readAfter, readRange} from "./messages.js";
+import {idIn, readAfter, readById, readRange} from "./messages.js";
 import {newRow, showMessage, showNote} from "./rows.js";
 import {count, dateAndTime, find, many} from "./words.js";
 
 const FOUND = 200;
 
-const body = find("found").tBodies[0], said = find("search-said"), more = find("search-more"), go = find("search-go");
+const body = find("found").tBodies[0], said = find("search-said"), more = find("search-more"), go = find("search-go"), byId = find("search-id");
 let run, place; // where to search on
 
 const has = (message, text) => !text || message.topic.toLowerCase().includes(text) || (message.body ?? "").toLowerCase().includes(text) ||
   Object.values(message.meta ?? {}).some(value => value.toLowerCase().includes(text));
 
+async function showById(id, signal) {
+  const message = await readById(id, signal);
+  signal.throwIfAborted();
+  place.isLookedUp = true;
+  byId.textContent = message ? "The first message below has this id. Any others mention it." : "No stored message that you may read has this id.";
+  if (message) body.appendChild(showMessage(newRow(), message)).button.click();
+}
+
 async function search(signal) {
-  const {filter, text, since} = place;
+  const {filter, text, since} = place, id = idIn(text);
+  if (id && !place.isLookedUp) await showById(id, signal);
   for (let found = 0; found < FOUND;) {
     const page = await readRange(filter, `early=1&limit=${text ? 1000 : FOUND}${since}${place.next}`, signal);
     // The messages that are not on disk yet follow the cursor of the first page.
     if (!place.next) page.messages.unshift(...(await readAfter(filter, page.cursor, 1000, 0, signal)).messages.reverse());
     signal.throwIfAborted();
-    const fitting = page.messages.filter(message => has(message, text));
+    const fitting = page.messages.filter(message => (!id || message.id !== id) && has(message, text));
     body.append(...fitting.map(message => showMessage(newRow(), message)));
     if (page.unreadable) body.append(showNote(newRow(), "told", `Messages that this broker cannot read: ${count(page.unreadable)}`));
     found += fitting.length;
@@ -28,7 +38,8 @@ async function search(signal) {
     place.read += page.messages.length;
     if (!page.next) {
       const all = many(place.read, "message");
-      said.textContent = place.read === 0 ? "There are no messages in this time range." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
+      if (id) said.textContent = `${count(place.found)} of ${all} in these topics and this time range mention the id.`;
+      else said.textContent = place.read === 0 ? "There are no messages in this time range." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
       return;
     }
     place.next = `&page=${page.next}`;
@@ -62,6 +73,7 @@ find("search").addEventListener("submit", event => {
   const since = find("search-since").value;
   place = {filter: find("search-filter").value.trim(), text: find("search-text").value.toLowerCase(), since: since && `&since=${since}`, next: "", found: 0, read: 0};
   body.replaceChildren();
+  byId.textContent = "";
   start();
 });
 more.addEventListener("click", start);

@@ -14,6 +14,14 @@ export async function readAfter(filter, cursor, limit, wait, signal) {
   return answer.status === 204 ? {cursor: answer.headers.get("Hearsay-Cursor"), messages: [], gaps: [], skipped: 0} : answer.json();
 }
 
+/** Returns the text as the id of a message, or undefined if it is not one. */
+export const idIn = text => /^(?!0{16})[0-7][\da-f]{15}-[1-9]\d{0,17}$/.exec(text.trim().toLowerCase())?.[0];
+
+/** Returns the stored message with this id, or undefined if there is none that the user may read. */
+export const readById = (id, signal) => askJson(`messages/${id}`, {signal, wait: 15}).catch(problem => {
+  if (problem.status !== 404) throw problem;
+});
+
 /** Reads one page of a range. */
 export const readRange = (filter, query, signal, order = "newest") => askJson(topicsUrl(filter, `order=${order}&${query}`), {signal, wait: 60});
 
@@ -78,6 +86,8 @@ export async function readWhole(message) {
   if (!message.wholeBytes) return message;
   const latest = await readLatest(message.topic).catch(() => null);
   if (latest?.id === message.id && !latest.wholeBytes && !message.encoding) return latest;
+  const stored = message.id && await readById(message.id);
+  if (stored) return stored;
   const instant = `since=${message.time}&until=${new Date(Date.parse(message.time) + 1).toISOString()}`;
   for (let query = instant; query;) {
     const page = await readRange(message.topic, query);

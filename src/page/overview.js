@@ -6,13 +6,16 @@
 import {alarmCheck, allGaps, byUrgency, clientCheck, deviceCheck} from "./attention.js";
 import {Board} from "./board.js";
 import {listBoards, ownBoard} from "./board_store.js";
-import {events, nameOf, mayList, rights, seesAll} from "./broker.js";
-import {cluster, judgeBrokers} from "./cluster.js";
+import {askJson, events, mayList, rights, seesAll} from "./broker.js";
+import * as catalog from "./catalog.js";
+import {cluster, describeVersions, judgeBrokers} from "./cluster.js";
 import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
 import {readRates} from "./disk.js";
+import {findingsOf, observeGroups} from "./group_health.js";
+import {hasDevices} from "./tabs.js";
 import {button, count, fill, find, hashOf, link, make, many, repeat, setText, visible} from "./words.js";
 
-const LOOK_MS = 3000, SHOWN = 4, URGENT = 3, SHOWN_MAX = 200, NAME_MAX = 200;
+const LOOK_MS = 3000, SHOWN = 4, URGENT = 3, SHOWN_MAX = 200, NAME_MAX = 200, GROUP_LOOKS_MAX = 2;
 
 class Card {
   constructor(id) {
@@ -50,10 +53,10 @@ class Card {
 }
 
 const alarms = new Card("card-alarms"), devices = new Card("card-devices"), connectors = new Card("card-connectors");
-const disk = new Card("card-disk"), brokers = new Card("card-brokers");
-const cards = [alarms, devices, connectors, disk, brokers];
+const groups = new Card("card-groups"), disk = new Card("card-disk"), brokers = new Card("card-brokers");
+const cards = [alarms, devices, groups, connectors, disk, brokers];
 const unanswered = new Set(); // the checks that have no result yet
-let run, board, isLost = false;
+let run, board, isLost = false, groupLooks = 0;
 
 function paintVerdict() {
   const problems = cards.reduce((sum, card) => sum + card.problems.length, 0), mayCheck = cards.some(card => !card.element.hidden);
@@ -92,6 +95,24 @@ function showAttention() {
     unanswered.delete(check);
     card.set(check, [...check.findings, ...check.failure ? [failed(check.failure)] : []], calm);
   }
+  // Without devices, these checks can still find a refused client or a silent topic.
+  const heading = devices.element.querySelector("h2 a"), isShown = devices.problems.length > 0 || (hasDevices() && devices.problemsOf.size > 0);
+  devices.element.hidden = !isShown;
+  setText(heading, devices.element.ariaLabel = hasDevices() ? "Devices" : "Clients and topics");
+  heading.href = hasDevices() ? "#devices" : "#topics";
+}
+
+/** A monitor also gets the figures of the groups whose topics it may not read. */
+async function checkGroups(signal) {
+  const readable = mayList() ? (await askJson("groups", {signal, wait: 15})).groups : [], names = new Set(readable.map(one => one.group));
+  const others = rights.monitor && !seesAll() ? (cluster ?? await askJson("cluster", {signal})).groups ?? [] : [];
+  signal.throwIfAborted();
+  const all = [...readable, ...others.filter(one => !names.has(one.group))].sort((a, b) => catalog.sortKey(a.group) < catalog.sortKey(b.group) ? -1 : 1);
+  // The first verdict waits until it is clear whether jobs have no worker. Later ones would flicker if they did.
+  const isUndecided = observeGroups(all), {problems, facts} = findingsOf(all);
+  if (!isUndecided || ++groupLooks > GROUP_LOOKS_MAX) unanswered.delete(observeGroups);
+  groups.set(checkGroups, problems, "", facts);
+  groups.element.hidden = problems.length + facts.length === 0;
 }
 
 async function checkDisk(signal) {
@@ -112,10 +133,9 @@ function checkCluster() {
     detail: `${many(one.backlog, "message")} waiting${one.last_error ? `: ${one.last_error}` : ""}`})),
   "", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
   connectors.element.hidden = links.length + connectors.problems.length === 0;
-  const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
+  const finding = {name: words, detail: describeVersions(cluster), href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),
-    ...(cluster.groups ?? []).filter(one => one.warnings).map(one => ({name: `The work group “${one.group}” needs attention`, detail: one.warnings[0].text, href: hashOf("groups", one.group)})),
     ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],
     ...cluster.statistics?.warning ? [{name: "The statistics need attention", detail: cluster.statistics.warning, href}] : [],
     ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);
@@ -157,10 +177,13 @@ for (const type of ["lost", "found"]) events.addEventListener(type, () => {
 
 export function show() {
   hide();
-  const {signal} = run = new AbortController(), mayMonitor = () => rights.monitor;
+  const {signal} = run = new AbortController(), mayMonitor = () => rights.monitor, maySeeGroups = () => mayList() || rights.monitor;
   if (rights.monitor) unanswered.add(checkCluster).add(clientCheck);
   if (mayList()) unanswered.add(alarmCheck).add(deviceCheck);
   keepChecking(disk, checkDisk, mayMonitor, signal);
+  groupLooks = 0;
+  if (maySeeGroups()) unanswered.add(observeGroups);
+  keepChecking(groups, checkGroups, maySeeGroups, signal);
   checkCluster();
   showAttention();
   paintVerdict();

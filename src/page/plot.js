@@ -23,7 +23,7 @@ function newAxis(tracks, intervals, limits) {
     min = Math.min(min, kind === "meter" ? point.value : point.min);
     max = Math.max(max, kind === "meter" ? point.value * HEADROOM : point.max);
   }
-  const ticks = valueTicks(Math.min(min, ...limits), Math.max(max, ...limits), intervals), unit = tracks.find(track => track.unit.trim())?.unit.trim();
+  const ticks = valueTicks(Math.min(min, ...limits), Math.max(max, ...limits), intervals, quantity?.isWhole), unit = tracks.find(track => track.unit.trim())?.unit.trim();
   const name = kind === "meter" ? `${isEnergy ? "energy" : "increase"} per ${period}` : ["other", "state"].includes(quantity.name) ? "" : quantity.name;
   return {tracks, ticks, title: [name, unit !== "°" && unit].filter(Boolean).join(", "), width: 10 + LETTER_WIDTH * Math.max(3, ...ticks.map(tick => tickText(tick).length))};
 }

@@ -17,18 +17,19 @@ const links = [...tabs.querySelectorAll("a"), ...menu.querySelectorAll("a")];
 let hasBoards = false;
 let hasGroups = false;
 
+/** Any topic with a number makes a guessed device, and so do a programmer's jobs. */
+export const hasDevices = () => devices.some(device => !device.isGuessed || !hasGroups);
+
 function paint() {
-  // Any topic with a number makes a device, and so do a programmer's jobs.
   const isHouse = devices.some(device => !device.isGuessed);
-  const hasDevices = isHouse || (devices.length > 0 && !hasGroups);
   const hasAlarms = connectorsOf(cluster).some(one => one.kind === "alarm" && one.name !== "hearsay");
   /** @type {Record<string, boolean>} */
   const isWanted = {
     "#overview": true,
     "#boards": hasBoards,
-    "#devices": hasDevices,
+    "#devices": hasDevices(),
     "#alarms": isHouse || hasAlarms || alarmCheck.on.length > 0,
-    "#charts": hasDevices,
+    "#charts": hasDevices(),
     "#topics": !isHouse || hasGroups,
     "#groups": hasGroups,
   };

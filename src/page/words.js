@@ -46,6 +46,9 @@ export function button(text, onClick, label) {
   return element;
 }
 
+/** @type {(first: string | Node, second?: string | Node) => HTMLElement} a cell's text, with a remark below it */
+export const twoLines = (first, second = "") => make("div", "", make("div", "", first), make("div", "note", second));
+
 export const link = (href, text) => Object.assign(make("a", "", text), {href});
 
 export const inHash = remembering(text => encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+"));
