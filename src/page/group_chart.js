@@ -43,7 +43,6 @@ class Panel {
     this.title = title;
     this.lines = lines;
     this.plot.svg.ariaLabel = `Chart of the ${title}. The arrow keys move its cursor.`;
-    findAs("group-plots", HTMLElement).append(make("div", "plot", this.plot.svg, this.legend));
   }
 
   /** @param {Rates} rates */
@@ -72,16 +71,8 @@ class Panel {
   }
 }
 
-const panels = [
-  new Panel("backlog", [{key: "backlog", name: "Unfinished", color: "color-2"}]),
-  new Panel("jobs per 10 s", [
-    {key: "finished", name: "Finished", color: "color-0"},
-    {key: "failed", name: "Failed attempts", color: "color-5"},
-  ]),
-];
 const note = findAs("group-chart-note", HTMLElement);
 const plots = findAs("group-plots", HTMLElement);
-let charted = "";
 
 /**
  * Keeps the charts current until the signal ends.
@@ -89,14 +80,23 @@ let charted = "";
  * @param {AbortSignal} signal
  */
 export function watchRates(name, signal) {
-  plots.hidden ||= name !== charted;
-  charted = name;
+  const panels = [
+    new Panel("backlog", [{key: "backlog", name: "Unfinished", color: "color-2"}]),
+    new Panel("jobs per 10 s", [
+      {key: "finished", name: "Finished", color: "color-0"},
+      {key: "failed", name: "Failed attempts", color: "color-5"},
+    ]),
+  ];
+  plots.append(...panels.map(({plot, legend}) => make("div", "plot", plot.svg, legend)));
+  signal.addEventListener("abort", () => {
+    for (const {plot} of panels) plot.close();
+    plots.replaceChildren();
+  });
   const look = async () => {
     try {
       /** @type {Rates} */
       const rates = await askJson(`groups/${inPath(name)}/rates`, {signal, wait: 5});
       signal.throwIfAborted();
-      plots.hidden = false;
       for (const panel of panels) panel.show(rates);
       setText(note, rates.partial ? PARTIAL : "");
     } catch (problem) {

@@ -25,7 +25,7 @@ def test_each_view_of_a_house(cluster, tmp_path, screen):
     broker = house.start_house(cluster, tmp_path, 60)
     with Page(broker.url("/"), **screen) as page:
         page.wait("#card-devices", "Cellar sensor")
-        assert page.box("#urgent a")["y"] < page.box("#pinned")["y"] < 300
+        assert page.box("#urgent li:first-child a")["y"] < page.box("#pinned")["y"] < 300
         for target, last in house.VIEWS.values():
             page.go(target)
             page.wait(last)
