@@ -714,7 +714,7 @@ on_deadline(struct conn *c, struct http_conn *h)
     if (h->poll->kind == HTTP_POLL_ONCE)
         answer(c, h);
     else
-        http_stream_ping(c, h);
+        http_stream_on_timer(c, h);
 }
 
 /* A stream has its pings; whatever else is answered begins in the same way. */

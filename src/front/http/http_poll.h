@@ -28,6 +28,7 @@ enum http_poll_kind { HTTP_POLL_ONCE, HTTP_POLL_SSE, HTTP_POLL_NDJSON };
 struct http_poll {
     enum http_poll_kind kind;
     struct sub         *sub;
+    struct mono         ping_at; /* a stream's next keep-alive */
     /* ONCE: the encoded beginning of the page, with its first message.  Polls that begin with the
      * same message share these bytes (conn_page_start()).  NULL if the page is empty, or the first
      * message is shorter than SHARED_BODY_BYTES or is large. */
@@ -122,5 +123,8 @@ void http_stream_pull(struct conn *c, struct http_conn *h);
  * connection as idle.  The keep-alive includes the cursor; with SSE, only if the cursor has moved.
  * If conn_has_room() is false, the function only sets the timer. */
 void http_stream_ping(struct conn *c, struct http_conn *h);
+/* Sends the keep-alive if it is due.  A broker that has given way to a better one sends it every
+ * 3 s, because our clients check /readyz at each keep-alive, and then move. */
+void http_stream_on_timer(struct conn *c, struct http_conn *h);
 
 #endif

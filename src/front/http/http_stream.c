@@ -13,7 +13,7 @@
 #include "front/value_reads.h"
 #include "front/websocket.h"
 
-enum { PING_MS = 15000 };
+enum { PING_MS = 15000, UNREADY_PING_MS = 3000 };
 
 enum piece_framing
 http_stream_framing(const struct http_conn *h)
@@ -143,9 +143,17 @@ http_stream_write_message(struct conn *c, struct http_conn *h, enum http_poll_ki
 }
 
 static void
+set_timer(struct conn *c, struct http_conn *h)
+{
+    struct mono next_look = mono_after(server_now(conn_server(c)), UNREADY_PING_MS);
+    http_set_timer(c, h, HTTP_TIMER_POLL, mono_min(next_look, h->poll->ping_at));
+}
+
+static void
 ping_later(struct conn *c, struct http_conn *h)
 {
-    http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), PING_MS));
+    h->poll->ping_at = mono_after(server_now(conn_server(c)), PING_MS);
+    set_timer(c, h);
 }
 
 /* A gap or a long message.  Notes its place; what is live has none. */
@@ -207,4 +215,14 @@ http_stream_ping(struct conn *c, struct http_conn *h)
                  cursor_note(&h->cursor.vector, h->cursor.stamp) != said))
         say_place(c, h);
     http_cursor_forget(h);
+}
+
+void
+http_stream_on_timer(struct conn *c, struct http_conn *h)
+{
+    const struct server *s = conn_server(c);
+    if (mono_reached(server_now(s), h->poll->ping_at) || server_readiness(s).is_relieved)
+        http_stream_ping(c, h);
+    else
+        set_timer(c, h);
 }

@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import time
+import urllib.request
 
 import pytest
 
@@ -359,6 +360,17 @@ def test_a_hang_of_reads_alone_is_noticed(cluster):
     assert pair.ill.cluster()["disk"] == "hanging"
     cluster.wait_coordinator(pair.well, [pair.well])
     assert pair.ill.stop() == 1 and "the disk does not answer" in pair.ill.stderr()
+
+
+@pytest.mark.long
+def test_a_stream_gets_a_keep_alive_soon_after_its_broker_has_given_way(cluster):
+    # Broken if followers, which check /readyz at each keep-alive, stay for up to 15 s more.
+    pair = Pair(cluster, True)
+    request = urllib.request.Request(pair.ill.url("/topics/quiet"), headers={"Accept": "application/x-ndjson"})
+    pair.cause("full")
+    wait_for(lambda: not pair.ill.is_ready(), 20, "the broker to give way")
+    with urllib.request.urlopen(request, timeout=12) as stream:
+        assert all("cursor" in json.loads(stream.readline()) for _ in range(2))
 
 
 def test_a_lone_broker_with_a_full_disk_stays_ready(cluster):
