@@ -75,7 +75,8 @@ http_message_read(struct conn *c, struct mark id, http_message_found *found)
     vector_fini(&upto);
 }
 
-/* With the engine `jetstream`, each read asks the servers for the end of the log. */
+/* A client can be faster than the announcement of its message, so in a cluster, any id may still
+ * come.  With the engine `jetstream`, each read asks the servers for the end of the log. */
 bool
 http_message_is_awaited(struct conn *c, struct http_conn *h, const struct mark *id, uint32_t count)
 {
@@ -84,7 +85,7 @@ http_message_is_awaited(struct conn *c, struct http_conn *h, const struct mark *
     const char          *why;
     uint64_t             stamp;
     for (uint32_t i = 0; i < count && !server_partners(s); i++)
-        if (server_can_get(s, id[i]))
+        if (server_has_others(s) || server_can_get(s, id[i]))
             CHECK(vector_raise(&coming, id[i]) == ERR_OK);
     enum err e = http_after_settle(c, h, http_cursor_text(h, &coming, 0), &why);
     vector_fini(&coming);

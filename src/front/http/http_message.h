@@ -19,7 +19,7 @@ typedef void http_message_found(struct conn *c, const struct entry *e);
 void http_message_read(struct conn *c, struct mark id, http_message_found *found);
 
 /* A client may have got an id from another broker a moment ago.  Returns true if a handler should
- * return BUSY, because such a message is on its way to this broker.  The wait ends after a second.
+ * return BUSY, because such a message may be on its way here.  The wait ends after a second.
  */
 bool http_message_is_awaited(struct conn *c, struct http_conn *h, const struct mark *id,
                              uint32_t count);

@@ -141,3 +141,17 @@ SCENARIO(a_reason_outlasts_the_coordinator_and_a_discarded_letter_stays_discarde
 }
 
 SCENARIOS_MAIN
+
+/* An id that a client carries faster than the brokers' link would be unknown at the other broker.
+ */
+SCENARIO(an_id_is_found_before_its_message_is_announced)
+{
+    start_cluster(2);
+    expect_http(200, A, "POST /groups/g?topic=job/%23", "");
+    net_delay(A, B, 300);
+    for (int i = 0; i < 2; i++) { /* the first message begins a stream, and the second extends it */
+        const char *id = member_of(expect_http(201, A, "POST /topics/job/x", "x"), "id");
+        expect_http(200, B, text_of(i ? "GET /groups/g/jobs/%s" : "GET /messages/%s", id), "");
+    }
+    expect_http(404, B, "GET /messages/0123456789abcdef-1", "");
+}
