@@ -12,7 +12,8 @@ export let cluster;
 /** Returns the worst thing about the brokers as [how bad, words]. */
 export function judgeBrokers(c) {
   const name = nameOf(c.members.find(m => m.self));
-  const gone = c.members.filter(m => !m.reachable && !m.away);
+  const gone = c.members.filter(m => !m.reachable && !m.away), stopped = c.members.filter(m => m.away);
+  const ofAll = n => `${count(n)} of ${many(c.members.length, "broker")}`;
   const silent = gone.filter(m => m.heard_ms !== null).map(m => m.heard_ms / 1000);
   if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
   if (c.disk === "hanging") return ["bad", `The disk of ${name} is hanging: it stores no publishes`];
@@ -21,7 +22,8 @@ export function judgeBrokers(c) {
   if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];
   if (gone.length > 0) {
     const time = silent.length > 0 ? ` for ${duration(Math.min(...silent))}` : "";
-    return ["bad", `${count(gone.length)} of ${many(c.members.length, "broker")} unreachable${time}`];
+    const state = stopped.length > 0 ? "stopped or unreachable" : `unreachable${time}`;
+    return ["bad", `${ofAll(gone.length + stopped.length)} ${state}`];
   }
   const diskless = c.members.find(m => m.health === "cannot store"), behind = c.members.find(m => m.health === "behind");
   if (diskless) return ["bad", `${nameOf(diskless)} cannot store: its disk is full, fails or hangs`];
@@ -30,16 +32,17 @@ export function judgeBrokers(c) {
   const slow = c.members.find(m => m.health === "slow"), stalling = c.members.find(m => m.health === "stalling");
   if (slow) return ["warn", `${nameOf(slow)} has a slow disk`];
   if (stalling) return ["warn", `${nameOf(stalling)} keeps stalling`];
-  const stopped = c.members.filter(m => m.away);
-  if (stopped.length > 0) return ["warn", `${many(stopped.length, "broker")} stopped`];
+  if (stopped.length > 0) return ["warn", `${ofAll(stopped.length)} stopped`];
   const alone = c.members.length === 1;
   return ["", alone ? "The broker is running" : `All ${count(c.members.length)} brokers are connected`];
 }
 
-/** Returns each member's version while they differ, and otherwise the version of this broker. */
-export function describeVersions(c) {
-  if (!c.members.some(m => m.version)) return `${nameOf(c.self)}, version ${c.version}`;
-  return `The versions differ: ${c.members.map(m => `${nameOf(m)} runs ${m.version ?? "an unknown version"}`).join(", ")}.`;
+/** Names the missing members, and each member's version while they differ. With neither, it names this broker and its version. */
+export function describeMembers(c) {
+  const sentences = c.members.filter(m => m.away || !m.reachable).map(m => `${nameOf(m)} is ${m.away ? "stopped" : "unreachable"}.`);
+  const versions = c.members.map(m => `${nameOf(m)} runs ${m.version ?? "an unknown version"}`);
+  if (c.members.some(m => m.version)) sentences.push(`The versions differ: ${versions.join(", ")}.`);
+  return sentences.join(" ") || `${nameOf(c.self)}, version ${c.version}`;
 }
 
 function judge(c) {

@@ -8,7 +8,7 @@ import {Board} from "./board.js";
 import {listBoards, ownBoard} from "./board_store.js";
 import {askJson, events, mayList, rights, seesAll} from "./broker.js";
 import * as catalog from "./catalog.js";
-import {cluster, describeVersions, judgeBrokers} from "./cluster.js";
+import {cluster, describeMembers, judgeBrokers} from "./cluster.js";
 import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
 import {readRates} from "./disk.js";
 import {findingsOf, observeGroups} from "./group_health.js";
@@ -133,7 +133,7 @@ function checkCluster() {
     detail: `${many(one.backlog, "message")} waiting${one.last_error ? `: ${one.last_error}` : ""}`})),
   "", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
   connectors.element.hidden = links.length + connectors.problems.length === 0;
-  const finding = {name: words, detail: describeVersions(cluster), href};
+  const finding = {name: words, detail: describeMembers(cluster), href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),
     ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],

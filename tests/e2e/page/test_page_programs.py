@@ -34,3 +34,15 @@ def test_the_overview_names_versions_that_differ(broker):
         )
         page.wait("#card-brokers", f"old:{broker.port} runs 0.4.0")
         page("await page.unrouteAll({behavior: 'ignoreErrors'})")
+
+
+def test_missing_brokers_are_named(three):
+    """Broken if the overview names a healthy broker as the missing one, or leaves one out of its count."""
+    a, b, c = three.brokers
+    with Page(a.url("/")) as page:
+        page.wait("#state", "All 3 brokers are connected")
+        assert a.stop() == 0
+        page.wait("#card-brokers.trouble:has-text('1 of 3 brokers stopped')", f":{a.port} is stopped.")
+        c.kill()
+        page.wait("#card-brokers:has-text('2 of 3 brokers stopped or unreachable')", f":{c.port} is unreachable.")
+        assert f":{b.port}" not in page.text("#card-brokers .findings")
