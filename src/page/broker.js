@@ -27,6 +27,8 @@ export class Problem extends Error {
 
 const tell = name => events.dispatchEvent(new Event(name));
 export const isHome = () => at === HOME;
+/** Returns the host and port that the requests go to now. */
+export const currentHost = () => new URL(at).host;
 export const isLost = () => lost;
 export const isSignedIn = () => login !== null;
 export const urlOf = member => `${location.protocol}//${nameOf(member)}/`;

@@ -1,6 +1,6 @@
 // The MQTT clients of all brokers. Administrators also see the last refusals, and can disconnect a client.
 
-import {ask, askJson, inPath, rights} from "./broker.js";
+import {ask, askJson, currentHost, inPath, rights} from "./broker.js";
 import {loadPrograms} from "./programs.js";
 import {age, button, count, dateAndTime, duration, fillTable, find, make, many, perSecond, twoLines, visible} from "./words.js";
 
@@ -83,7 +83,7 @@ async function loadSessions(listed, from) {
     const total = from === null ? listed.length : part.total;
     find("clients-count").textContent = isSearch || total === 0 ? "" : many(total, "client");
     find("clients-missing").textContent = (part.missing ?? []).map(m => `The clients of ${m.broker} are left out: ${m.detail}.`).join("\n");
-    note.textContent = listed.length > 0 ? "" : isSearch ? "No client matches." : `No MQTT client yet. Connect one to ${location.host}: every port of a broker speaks MQTT.`;
+    note.textContent = listed.length > 0 ? "" : isSearch ? "No client matches." : `No MQTT client yet. Connect one to ${currentHost()}: every port of a broker speaks MQTT.`;
   } catch (problem) {
     if (own !== serial) return;
     note.textContent = problem.message;

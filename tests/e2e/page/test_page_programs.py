@@ -46,3 +46,5 @@ def test_missing_brokers_are_named(three):
         c.kill()
         page.wait("#card-brokers:has-text('2 of 3 brokers stopped or unreachable')", f":{c.port} is unreachable.")
         assert f":{b.port}" not in page.text("#card-brokers .findings")
+        page.go("#clients")
+        page.wait("#clients-note", f":{b.port}: every port")
