@@ -10,6 +10,7 @@ import {count, many} from "./words.js";
  * @typedef {{sentence: string, changes: Change[]}} Outcome
  */
 
+const COUNT_S = 15;
 const CHOSEN_S = 60;
 const ALL_S = 3600;
 const DONE = {cancel: "Cancelled", retry: "Retried", discard: "Discarded"};
@@ -44,6 +45,8 @@ export async function changeJobs(group, verb, jobs, onSend) {
 }
 
 /**
+ * The broker changes all letters that exist when the call arrives. So if more jobs have died while the question was
+ * open, this asks again.
  * @param {string} group
  * @param {"retry" | "discard"} verb
  * @param {number} total the group's dead letters, as last counted
@@ -52,12 +55,17 @@ export async function changeJobs(group, verb, jobs, onSend) {
  * @returns {Promise<Outcome | undefined>}
  */
 export async function changeAllDead(group, verb, total, shown, onSend) {
-  const letters = total > 1 ? `all ${many(total, "dead letter")}` : "all dead letters";
-  const scope = total > shown.length ? "This includes the letters that the list does not show. " : "";
-  if (verb === "discard") {
-    if (!(await askFirst(`Discard ${letters} of “${group}”?`, scope + AFTER_DISCARD, "Discard all"))) return;
-  } else if (total > 1) {
-    if (!(await askFirst(`Retry ${letters} of “${group}”?`, `${scope}Each job runs again.`, "Retry all"))) return;
+  for (let news = ""; ; news = "More jobs have died in the meantime. ") {
+    const letters = total > 1 ? `all ${many(total, "dead letter")}` : "all dead letters";
+    const scope = news + (total > shown.length ? "This includes the letters that the list does not show. " : "");
+    if (verb === "discard") {
+      if (!(await askFirst(`Discard ${letters} of “${group}”?`, scope + AFTER_DISCARD, "Discard all"))) return;
+    } else if (total > 1) {
+      if (!(await askFirst(`Retry ${letters} of “${group}”?`, `${scope}Each job runs again.`, "Retry all"))) return;
+    }
+    const {dead = 0} = await askJson(`groups/${inPath(group)}`, {wait: COUNT_S});
+    if (dead <= total) break;
+    total = dead;
   }
   onSend();
   const answer = await post(group, `${verb}-dead`, ALL_S);
