@@ -47,8 +47,7 @@ async function watch(wanted, query, signal) {
   for (;; await pause(REFRESH_MS)) {
     await seen();
     const groups = (await askJson("groups", {signal, wait: 15})).groups.filter(group => !group.dead_letters_of || group.group === wanted);
-    signal.throwIfAborted();
-    observeGroups(groups);
+    await observeGroups(groups, signal);
     groups.sort((a, b) => a.group.localeCompare(b.group, "en", {numeric: true}));
     fillTable(find("group-list"), groups.map(group => [
       link(hashOf("groups", group.group), group.group), make("span", "topics", ...breakable(topicsOf(group))), stateOf(group),

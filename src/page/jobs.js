@@ -48,14 +48,15 @@ export const readJob = (group, id, signal) =>
  * @param {Place} start
  * @param {string} contains
  * @param {AbortSignal} signal
+ * @param {number} limit the most jobs on the page
  * @returns {Promise<JobPage>}
  */
-export async function readJobs(group, start, contains, signal) {
+export async function readJobs(group, start, contains, signal, limit = PAGE_JOBS) {
   const jobs = [];
   let {states, page} = start;
   let isPartial = false;
-  for (let i = 0; i < REQUESTS_MAX && states.length > 0 && jobs.length < PAGE_JOBS; i++) {
-    let query = `state=${states[0]}&limit=${PAGE_JOBS - jobs.length}`;
+  for (let i = 0; i < REQUESTS_MAX && states.length > 0 && jobs.length < limit; i++) {
+    let query = `state=${states[0]}&limit=${limit - jobs.length}`;
     if (contains) query += `&contains=${encodeURIComponent(contains)}`;
     if (page) query += `&page=${encodeURIComponent(page)}`;
     /** @type {{jobs: Job[], next?: string, partial?: boolean}} */

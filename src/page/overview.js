@@ -109,7 +109,7 @@ async function checkGroups(signal) {
   signal.throwIfAborted();
   const all = [...readable, ...others.filter(one => !names.has(one.group))].sort((a, b) => catalog.sortKey(a.group) < catalog.sortKey(b.group) ? -1 : 1);
   // The first verdict waits until it is clear whether jobs have no worker. Later ones would flicker if they did.
-  const isUndecided = observeGroups(all), {problems, facts} = findingsOf(all);
+  const isUndecided = await observeGroups(all, signal), {problems, facts} = findingsOf(all);
   if (!isUndecided || ++groupLooks > GROUP_LOOKS_MAX) unanswered.delete(observeGroups);
   groups.set(checkGroups, problems, "", facts);
   groups.element.hidden = problems.length + facts.length === 0;

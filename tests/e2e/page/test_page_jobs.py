@@ -97,6 +97,31 @@ def test_jobs_without_a_worker_need_attention(broker):
         page.wait("#verdict", "Everything is all right")
 
 
+def test_a_retry_is_judged_by_its_delay_and_by_the_rates(broker):
+    """Broken if an overdue retry is all right, a later one is not, or a worker between two requests counts as missing."""
+    for group, delay in (("mail", "1h"), ("later", "1h"), ("overdue", "1s")):
+        call(broker, group, topic=group)
+        broker.publish(group, "old")
+        call(broker, f"{group}/fail", id=take(broker, group)["id"], delay=delay)
+    broker.publish("mail", "new")
+    wait_for_figure(broker, "waiting", 1)
+    with Page("about:blank") as page:
+        # The rates of "mail" imitate a fast worker. The others lose their failed attempt, which would count for 20 s.
+        page(
+            """await page.route('**/groups/*/rates', async route => {
+                    const finished = route.request().url().includes('/mail/') && !page.hasWorkerLeft ? 2500 : 0;
+                    await route.fulfill({json: {...await (await route.fetch()).json(), steps: [{finished, failed: 0}]}});
+                })"""
+        )
+        page.go(broker.url("/"))
+        page.wait("#card-groups li:has([href$='overdue?state=retrying'])", "No worker: a retry is overdue.")
+        assert page.text("#card-groups .count") == "1"
+        page("page.hasWorkerLeft = true")
+        page.wait("#card-groups li:has-text('mail')", "No worker: 1 job waiting.")
+        assert page.text("#card-groups .count") == "2"
+        page("await page.unrouteAll({behavior: 'ignoreErrors'})")
+
+
 def test_a_refresh_keeps_what_the_user_is_doing(broker):
     """Broken if a refresh drops a tick, an open body or typed text, if others' words become markup, or a viewer gets buttons."""
     call(broker, "mail", topic="mail/#", lease="1h")
