@@ -12,7 +12,9 @@ import {count, dateParts, fill, findAs, make, repeat, setText} from "./words.js"
 
 const REFRESH_MS = 5000;
 const SPAN_MS_MIN = 300000;
-const PARTIAL = "A broker has not answered, or runs an older release, so its jobs are missing from these charts.";
+const PARTIAL =
+  "A broker is stopped, does not answer, or runs an older release. " +
+  "The finished and failed jobs of its workers are missing from the whole chart.";
 
 /**
  * Returns the points of one line, in the form that Plot takes. Their `min` shades the area below the line.

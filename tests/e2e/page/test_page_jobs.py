@@ -155,7 +155,7 @@ def test_a_refresh_keeps_what_the_user_is_doing(broker):
         )
         page.wait("#dead-list td", HOSTILE)
         page.wait("#jobs-partial")
-        page.wait("#group-chart-note", "A broker has not answered")
+        page.wait("#group-chart-note", "A broker is stopped, does not answer")
         assert page.texts("#jobs-controls :is(button, input):visible") == []
         page("await page.unrouteAll({behavior: 'ignoreErrors'})")
 
