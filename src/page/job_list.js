@@ -8,7 +8,7 @@ import {changeAllDead, changeJobs} from "./job_changes.js";
 import {JobRow} from "./job_row.js";
 import {readJob, readJobs} from "./jobs.js";
 import {idIn} from "./messages.js";
-import {count, findAs, hashOf, link, make, repeat, setText, visible} from "./words.js";
+import {count, fill, findAs, hashOf, link, make, repeat, setText, visible} from "./words.js";
 
 /**
  * @typedef {import("./jobs.js").Job} Job
@@ -127,6 +127,13 @@ function explainEmptyPage() {
   return `No ${further}${noun} contain “${visible(text)}”. Upper and lower case must match.`;
 }
 
+/** Returns a link to the states that a search without results has left out, if there are any. */
+function offerWiderSearch() {
+  if (!text || idIn(text)) return [];
+  if (tab === "open") return [" ", link(hashOfList("settled", text), "Search the settled jobs")];
+  return [" ", link(hashOfList("open", text), "Search all open jobs")];
+}
+
 // ---- reading ----
 
 /**
@@ -157,7 +164,7 @@ async function look(signal) {
   next = page.next;
   setText(part("jobs-problem"), "");
   paintRows(wanted);
-  setText(part("jobs-note"), rows.length > 0 ? "" : explainEmptyPage());
+  fill(part("jobs-note"), rows.length > 0 ? [] : [make("span", "", explainEmptyPage(), ...offerWiderSearch())]);
   part("jobs-partial").hidden = !page.isPartial;
   part("jobs-next").hidden = !next;
   part("jobs-previous").hidden = places.length === 1;

@@ -160,6 +160,18 @@ def test_a_refresh_keeps_what_the_user_is_doing(broker):
         page("await page.unrouteAll({behavior: 'ignoreErrors'})")
 
 
+def test_a_search_leads_to_the_other_states(broker):
+    """Broken if a search in the wrong tab is a dead end, or the user loses sight of a job that they have retried."""
+    call(broker, "mail", topic="mail", lease="1h")
+    publish_all(broker, [("mail", f"order {4500 + i}") for i in range(11)])
+    fail_jobs(broker, 10, "no such mailbox", final=1)
+    fail_jobs(broker, 1, "rate limited", delay="1h")
+    wait_for_figure(broker, "dead", 10)
+    with Page(broker.url("/#groups/mail?state=dead&find=4510"), viewport={"width": 1280, "height": 800}) as page:
+        page.click("#jobs-note a:text-is('Search all open jobs')")
+        page.wait("#job-list tbody tr:only-child", "rate limited")
+
+
 def test_history_finds_a_message_by_its_id(broker):
     """Broken if the topics of the search hide the message, or an unknown id is not reported."""
     wanted = broker.publish("orders/new", "order 4711")["id"]
