@@ -230,7 +230,8 @@ export function showJobs(figures, query) {
   paintTabs();
   part("jobs-settled").hidden = tab !== "settled";
   part("dead-note").hidden = tab !== "dead";
-  findAs("dead-history", HTMLAnchorElement).href = hashOf("history", `$dead/${group.group}/#`);
+  for (const id of ["dead-history", "settled-history"])
+    findAs(id, HTMLAnchorElement).href = hashOf("history", `$dead/${group.group}/#`);
 }
 
 export function hideJobs() {

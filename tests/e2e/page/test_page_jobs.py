@@ -170,6 +170,9 @@ def test_a_search_leads_to_the_other_states(broker):
     with Page(broker.url("/#groups/mail?state=dead&find=4510"), viewport={"width": 1280, "height": 800}) as page:
         page.click("#jobs-note a:text-is('Search all open jobs')")
         page.wait("#job-list tbody tr:only-child", "rate limited")
+        page.go("#groups/mail?state=settled")
+        page.click("#jobs-settled a")
+        page.wait("#search-said", "10 messages")
 
 
 def test_history_finds_a_message_by_its_id(broker):
