@@ -256,7 +256,6 @@ async function showOutcome(verb, request) {
   controls.disabled = false;
   if (!outcome || name !== group.group) return;
   setText(part("dead-said"), outcome.sentence);
-  part("dead-said").scrollIntoView({block: "nearest"});
   for (const {id, changed, new_id} of outcome.changes) {
     const row = affected.find(one => one.job.id === id);
     if (!row || !changed) continue;
@@ -266,6 +265,9 @@ async function showOutcome(verb, request) {
     if (isSentBack && !rows.includes(row) && places === pageAtStart) paintRows([row, ...rows]);
   }
   paintSelection();
+  // The row of a single retried letter shows the outcome itself, and has the link that the user needs next.
+  const retried = rows.find(row => row.job.new_id && row.job.id === outcome.changes[0]?.id);
+  (retried && outcome.changes.length === 1 ? retried.element : part("dead-said")).scrollIntoView({block: "nearest"});
   if (run) keepLooking();
 }
 

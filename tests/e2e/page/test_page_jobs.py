@@ -170,6 +170,13 @@ def test_a_search_leads_to_the_other_states(broker):
     with Page(broker.url("/#groups/mail?state=dead&find=4510"), viewport={"width": 1280, "height": 800}) as page:
         page.click("#jobs-note a:text-is('Search all open jobs')")
         page.wait("#job-list tbody tr:only-child", "rate limited")
+        page.go("#groups/mail?state=dead")
+        page.wait("#dead-list tbody tr:nth-child(10)")
+        page("await page.locator('#dead-list tbody tr').first().evaluate(row => row.scrollIntoView({block: 'end'}))")
+        page.click("#dead-list tbody tr:first-child button:text-is('Retry')")
+        page.wait("#dead-list a", "Show the new job")
+        box = page.box("#dead-list a")
+        assert 0 < box["y"] < 800 - box["height"]
         page.go("#groups/mail?state=settled")
         page.click("#jobs-settled a")
         page.wait("#search-said", "10 messages")
