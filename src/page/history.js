@@ -11,8 +11,12 @@ const FOUND = 200;
 const body = find("found").tBodies[0], said = find("search-said"), more = find("search-more"), go = find("search-go"), byId = find("search-id");
 let run, place; // where to search on
 
-const has = (message, text) => !text || message.topic.toLowerCase().includes(text) || (message.body ?? "").toLowerCase().includes(text) ||
-  Object.values(message.meta ?? {}).some(value => value.toLowerCase().includes(text));
+/** Returns a test for messages. An id must not be followed by a digit, because that would make it another id. */
+function matcherFor(text, id) {
+  const mention = id && new RegExp(`${id}(?!\\d)`, "i");
+  const matches = value => mention ? mention.test(value) : value.toLowerCase().includes(text);
+  return message => !text || [message.topic, message.body ?? "", ...Object.values(message.meta ?? {})].some(matches);
+}
 
 async function showById(id, signal) {
   const message = await readById(id, signal);
@@ -23,22 +27,22 @@ async function showById(id, signal) {
 }
 
 async function search(signal) {
-  const {filter, text, since} = place, id = idIn(text);
+  const {filter, text, since} = place, id = idIn(text), matches = matcherFor(text, id);
   if (id && !place.isLookedUp) await showById(id, signal);
   for (let found = 0; found < FOUND;) {
     const page = await readRange(filter, `early=1&limit=${text ? 1000 : FOUND}${since}${place.next}`, signal);
     // The messages that are not on disk yet follow the cursor of the first page.
     if (!place.next) page.messages.unshift(...(await readAfter(filter, page.cursor, 1000, 0, signal)).messages.reverse());
     signal.throwIfAborted();
-    const fitting = page.messages.filter(message => (!id || message.id !== id) && has(message, text));
+    const fitting = page.messages.filter(message => (!id || message.id !== id) && matches(message));
     body.append(...fitting.map(message => showMessage(newRow(), message)));
     if (page.unreadable) body.append(showNote(newRow(), "told", `Messages that this broker cannot read: ${count(page.unreadable)}`));
     found += fitting.length;
     place.found += fitting.length;
     place.read += page.messages.length;
     if (!page.next) {
-      const all = many(place.read, "message");
-      if (id) said.textContent = `${count(place.found)} of ${all} in these topics and this time range mention the id.`;
+      const all = many(place.read, "message"), verb = place.found === 1 ? "mentions" : "mention";
+      if (id) said.textContent = `${count(place.found)} of ${all} in these topics and this time range ${verb} the id.`;
       else said.textContent = place.read === 0 ? "There are no messages in this time range." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
       return;
     }

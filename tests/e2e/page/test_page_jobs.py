@@ -183,7 +183,7 @@ def test_a_search_leads_to_the_other_states(broker):
 
 
 def test_history_finds_a_message_by_its_id(broker):
-    """Broken if the topics of the search hide the message, or an unknown id is not reported."""
+    """Broken if the topics of the search hide the message, a longer id counts as a mention, or an unknown id is not reported."""
     wanted = broker.publish("orders/new", "order 4711")["id"]
     with Page(broker.url("/#history/other")) as page:
         page.wait("#search-said", "There are no messages")
@@ -191,6 +191,9 @@ def test_history_finds_a_message_by_its_id(broker):
         page.click("#search-go")
         page.wait("#found tr.open", "order 4711")
         page.wait("#search-said", "mention the id")
+        publish_all(broker, [("other", f"about {wanted}."), ("other", f"about {wanted}01.")])
+        page.click("#search-go")
+        page.wait("#search-said", "1 of 2 messages in these topics and this time range mentions the id.")
         page.fill("#search-text", wanted + "000")
         page.click("#search-go")
         page.wait("#search-id", "No stored message")
