@@ -6,7 +6,7 @@ import {readAlarms, watches} from "./alarm_states.js";
 import {events, mayList, rights} from "./broker.js";
 import {conditionOf, findByClients, findByTopics} from "./devices.js";
 import {devices as allDevices, expectFields} from "./directory.js";
-import {age, fill, findAs, hashOf, link, make, many, pause, repeat, visible} from "./words.js";
+import {age, fill, hashOf, link, make, many, pause, repeat, visible} from "./words.js";
 
 /**
  * @typedef {import("./alarm_states.js").AlarmState} AlarmState
@@ -106,15 +106,6 @@ export function showAllTroubles(list, devicesMax) {
   ]);
 }
 
-function paintHeader() {
-  const [alarms, devices] = [alarmCheck.on.length, troubledDevices().length];
-  fill(findAs("attention", HTMLElement), [
-    ...(alarms > 0 ? [link("#alarms", `${many(alarms, "alarm")} on`)] : []),
-    ...(devices > 0 ? [link("#overview", `${many(devices, "device")} in trouble`)] : []),
-    ...(failureRows().length > 0 ? [link("#overview", "A check has failed")] : []),
-  ]);
-}
-
 /**
  * @param {Check} check
  * @param {(signal: AbortSignal) => Promise<Partial<Check>>} read
@@ -131,7 +122,6 @@ function keepChecking(check, read, isAllowed) {
     } catch (problem) {
       check.failure = /** @type {Error} */ (problem).message;
     }
-    paintHeader();
     events.dispatchEvent(new Event("attention"));
     if (places() !== before) events.dispatchEvent(new Event("troubles"));
     return LOOK_MS + LOOK_MS_EACH * (check.size ?? 0);

@@ -4,6 +4,7 @@ import "./devices.js"; // first, so that the modules about devices are neighbour
 import "./board.js";
 import * as alarms from "./alarms.js";
 import * as attention from "./attention.js";
+import "./badges.js";
 import * as boards from "./boards.js";
 import {events, isSignedIn, learnRights, mayList, rights, signIn, signOut} from "./broker.js";
 import * as charts from "./charts.js";

@@ -196,3 +196,11 @@ def test_the_tabs_follow_the_contents(broker):
         page.check()
         page.click("#more-views >> text=System")
         page.wait("#tabs [aria-current]", "System")
+
+
+def test_a_client_is_not_called_a_device(broker):
+    """Broken if the header speaks of devices where there are none."""
+    with mqtt.Wire(broker) as wire:
+        wire.connect(b"shop")
+    with Page(broker.url("/#history")) as page:
+        page.wait("#attention", "1 client in trouble")
