@@ -26,6 +26,12 @@ function hideDetails() {
   charts = undefined;
 }
 
+/** The list of workers has only those that hold a job. `wanted` shows whether others are asking for one, except during a pause. */
+function explainNoWorkers({wanted, leased, hook, paused}) {
+  if (hook || paused || leased || wanted === undefined) return "No worker is processing a message right now.";
+  return wanted > 0 ? "The connected workers are waiting for jobs." : "No worker is connected right now.";
+}
+
 async function paintGroup(name, query, signal) {
   const group = await askJson(`groups/${inPath(name)}`, {signal, wait: 15}), workers = group.workers ?? [];
   signal.throwIfAborted();
@@ -37,7 +43,7 @@ async function paintGroup(name, query, signal) {
   setText(find("group-warnings"), troublesOf(group).map(one => one.sentence).join("\n"));
   offerActions(group);
   fillTable(find("worker-list"), workers.map(worker => [visible(worker.worker), worker.broker, count(worker.messages), dateAndTime(worker.since)]));
-  find("workers-note").textContent = group.more_workers ? `And ${count(group.more_workers)} more.` : workers.length === 0 ? "No worker is processing a message right now." : "";
+  find("workers-note").textContent = group.more_workers ? `And ${count(group.more_workers)} more.` : workers.length === 0 ? explainNoWorkers(group) : "";
   find("group").hidden = false; // the charts need their width
   showJobs(group, query);
   if (!charts) watchRates(name, (charts = new AbortController()).signal);

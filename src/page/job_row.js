@@ -42,7 +42,7 @@ function describeState(group, {state, time, leased_at: leasedAt, next_attempt: n
     case "retrying":
       return twoLines("retrying", dueS >= 1 ? `next attempt in ${duration(dueS)}` : "next attempt is due");
     case "dead":
-      return twoLines(make("span", "failing", death ? `died ${age(death)} ago` : "dead"), "waiting for you");
+      return twoLines(make("span", "failing", death ? `died ${age(death)} ago` : "dead"), "awaiting a decision");
     case "retried":
       return twoLines(make("span", "online", "retried"), newId && linkToJob(group, newId, "Show the new job"));
     default:

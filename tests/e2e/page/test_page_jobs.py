@@ -86,6 +86,7 @@ def test_jobs_without_a_worker_need_attention(broker):
         call(broker, "mail/pause")
         page.wait("#card-groups.trouble", "Paused: 1 job waiting")
         page.click("#card-groups li a")
+        page.wait("#workers-note", "No worker is processing")  # a pause hides the idle workers
         page.click("#job-list button:text-is('Cancel…')")
         page.click("#question .close")
         assert broker.http("GET", f"/groups/mail/jobs/{job}").json()["state"] == "waiting"
@@ -154,6 +155,7 @@ def test_a_refresh_keeps_what_the_user_is_doing(broker):
                 await page.reload()"""
         )
         page.wait("#dead-list td", HOSTILE)
+        page.wait("#dead-list [data-column=State]", "awaiting a decision")
         page.wait("#jobs-partial")
         page.wait("#group-chart-note", "A broker is stopped, does not answer")
         assert page.texts("#jobs-controls :is(button, input):visible") == []
@@ -170,6 +172,7 @@ def test_a_search_leads_to_the_other_states(broker):
     with Page(broker.url("/#groups/mail?state=dead&find=4510"), viewport={"width": 1280, "height": 800}) as page:
         page.click("#jobs-note a:text-is('Search all open jobs')")
         page.wait("#job-list tbody tr:only-child", "rate limited")
+        page.wait("#workers-note", "No worker is connected")
         page.go("#groups/mail?state=dead")
         page.wait("#dead-list tbody tr:nth-child(10)")
         page("await page.locator('#dead-list tbody tr').first().evaluate(row => row.scrollIntoView({block: 'end'}))")
