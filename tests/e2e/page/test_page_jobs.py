@@ -159,6 +159,9 @@ def test_a_refresh_keeps_what_the_user_is_doing(broker):
         page.wait("#jobs-partial")
         page.wait("#group-chart-note", "A broker is stopped, does not answer")
         assert page.texts("#jobs-controls :is(button, input):visible") == []
+        page.go("#overview")
+        page.wait("#overview:has(#pinned-help:not([hidden]))")
+        assert page.texts("#pinned-name:visible") == []
         page("await page.unrouteAll({behavior: 'ignoreErrors'})")
 
 
