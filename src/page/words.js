@@ -142,9 +142,10 @@ export function bytes(n) {
   return `${i > 0 && n < 100 ? n.toFixed(1) : Math.round(n)} ${unit[i]}`;
 }
 
+/** No line breaks before an abbreviated unit. */
 export function duration(seconds) {
-  if (seconds < 100) return `${Math.round(seconds)} s`;
-  if (seconds < 6000) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 100) return `${Math.round(seconds)}\xa0s`;
+  if (seconds < 6000) return `${Math.round(seconds / 60)}\xa0min`;
   if (seconds < 172800) return many(Math.round(seconds / 3600), "hour");
   if (seconds < 86400 * 730) return many(Math.round(seconds / 86400), "day");
   return many(Math.round(seconds / 86400 / 365), "year");

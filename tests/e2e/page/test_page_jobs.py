@@ -83,6 +83,7 @@ def test_jobs_without_a_worker_need_attention(broker):
     job = broker.publish("mail", "hello")["id"]
     with Page(broker.url("/")) as page:
         page.wait("#card-groups.trouble", "No worker: 1 job waiting")
+        assert page.text("#card-groups li .note").endswith("\N{NO-BREAK SPACE}s.")
         call(broker, "mail/pause")
         page.wait("#card-groups.trouble", "Paused: 1 job waiting")
         page.click("#card-groups li a")
