@@ -7,7 +7,7 @@ import {Causes} from "./causes.js";
 import {FinalFailure, HearsayError, RetryLater} from "./errors.js";
 import {declareGroup, encodeGroup, pathOfGroup} from "./groups.js";
 import {JobCalls} from "./job-calls.js";
-import {checkPublishOptions, warnOfUnknown} from "./options.js";
+import {checkPublishOptions, refuseIds, warnOfUnknown} from "./options.js";
 import {Publisher} from "./publisher.js";
 import {follow, read, readRetained, watch} from "./reader.js";
 import {Requests} from "./requests.js";
@@ -159,11 +159,13 @@ export class Client {
 
   /** @type {api.Client["retryDead"]} */
   async retryDead(group, options) {
+    refuseIds("retryDead()", "retryJobs()", options);
     return (await this.#jobCalls("retryDead()", options).changeAllDead(group, "retry-dead")).retried;
   }
 
   /** @type {api.Client["discardDead"]} */
   async discardDead(group, options) {
+    refuseIds("discardDead()", "discardJobs()", options);
     return (await this.#jobCalls("discardDead()", options).changeAllDead(group, "discard-dead")).discarded;
   }
 

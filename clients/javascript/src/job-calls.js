@@ -34,6 +34,13 @@ class JobInfo extends Message {
     this.wholeBytes = line.whole_bytes;
     this.partial = Boolean(line.partial);
   }
+
+  /** @override */
+  json() {
+    if (!this.wholeBytes) return super.json();
+    const problem = `the body of the job ${this.id} has only the start of its ${this.wholeBytes} bytes`;
+    throw new SyntaxError(`${problem}: message(job.letterId ?? job.id) returns all of it`);
+  }
 }
 
 /** An id becomes part of a path or of a list, where other characters would change the request. @param {unknown} id */
@@ -46,6 +53,14 @@ function checkId(id) {
 function olderBroker(cause) {
   const problem = "the broker runs release 0.5.0 or earlier, which lacks this call";
   return new HearsayError("older_broker", `${problem}: upgrade it`, {status: 404, cause});
+}
+
+class JobAttempts extends Attempts {
+  /** The group's limits are the same at every broker. @override @param {any} error */
+  async recover(error) {
+    if (error?.code === "too_many") throw error;
+    return super.recover(error);
+  }
 }
 
 export class JobCalls {
@@ -75,7 +90,7 @@ export class JobCalls {
       }
       for (const line of answer.jobs) {
         if (this.#signal?.aborted) return;
-        yield new JobInfo(line);
+        yield new JobInfo({...line, partial: answer.partial});
       }
       page = answer.next;
     } while (page);
@@ -116,7 +131,7 @@ export class JobCalls {
   /** @param {Call} call */
   async #send(call) {
     try {
-      return await new Attempts(this.#brokers, this.#signal, this.#brokers.timeout).call(call);
+      return await new JobAttempts(this.#brokers, this.#signal, this.#brokers.timeout).call(call);
     } catch (/** @type {any} */ error) {
       throw error?.code === "not_found" ? olderBroker(error) : error;
     }

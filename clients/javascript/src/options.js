@@ -51,3 +51,13 @@ export function checkPublishOptions(options) {
   const unknown = Object.keys(options).find(name => !MESSAGE.includes(name));
   if (unknown) throw new TypeError(`publish() has no option "${unknown}": use ${MESSAGE.join(", ")}`);
 }
+
+/**
+ * A call for all dead letters must not pass over ids that are passed as its options, or among them.
+ * @param {string} call @param {string} alternative @param {unknown} options
+ */
+export function refuseIds(call, alternative, options) {
+  const given = Object(options ?? {});
+  if (Symbol.iterator in given || "id" in given || "ids" in given)
+    throw new TypeError(`${call} changes all dead letters, and takes no ids: use ${alternative}`);
+}

@@ -25,9 +25,16 @@ def older_broker_error() -> HearsayError:
     return HearsayError("older_broker", f"{problem}: upgrade it", 404)
 
 
+class JobAttempts(Attempts):
+    def blames_broker(self, error: HearsayError) -> bool:
+        if error.code == "too_many":  # the group's limits are the same at every broker
+            raise error
+        return super().blames_broker(error)
+
+
 async def send(brokers: Brokers, call: Call) -> Line:
     try:
-        return await Attempts(brokers, brokers.timeout).call(call, missing="no_group")
+        return await JobAttempts(brokers, brokers.timeout).call(call, missing="no_group")
     except HearsayError as error:
         if error.code == "not_found":
             raise older_broker_error() from error
@@ -62,7 +69,7 @@ class JobPages:
         answer = await read_below_group(self._brokers, self._path, f"/jobs?{query}")
         self._page = answer.get("next")
         self._has_ended = self._page is None
-        return [JobInfo.decode(line) for line in answer["jobs"]]
+        return [JobInfo.decode({**line, "partial": answer.get("partial")}) for line in answer["jobs"]]
 
     def close(self) -> None:
         """No connection stays open between two pages."""

@@ -115,6 +115,12 @@ class JobInfo(Message):
     whole_bytes: int | None = None  # the size of a body that was cut short; message() returns all of it
     partial: bool = False  # a broker has not answered, so a leased job may seem to be waiting
 
+    def json(self) -> Any:
+        if self.whole_bytes:
+            problem = f"the body of the job {self.id} has only the start of its {self.whole_bytes} bytes"
+            raise ValueError(f"{problem}: message(job.letter_id or job.id) returns all of it")
+        return super().json()
+
     @classmethod
     def decode(cls, line: Line) -> Self:
         job = super().decode(line)

@@ -1,8 +1,12 @@
 """The clients list and change single jobs, read a message by its id, and name their workers."""
 
+import json
 import re
 import socket
+import subprocess
+import sys
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -56,7 +60,47 @@ def test_single_jobs(cluster: Cluster, connect: Connect) -> None:
         assert (
             outcomes(c.retry_jobs(c.form, dead[0])) == outcomes(c.discard_jobs(c.form, dead[1:2])) == [("dead", True)]
         )
+        if c.form in ("node", "chromium"):
+            assert "discardJobs" in str(c.discard_dead(c.form, dead[2:3]).error())
+            assert "retryJobs" in str(c.retry_dead(c.form, dead[2]).error())
         assert c.discard_dead(c.form).value() == 2 and c.retry_dead(c.form).value() == 0
+
+
+def test_the_limit_of_cancellations_is_final(cluster: Cluster, connect: Connect) -> None:
+    # Broken if the client repeats the call until its timeout, and then blames the connection.
+    [broker] = cluster.make(1)
+    groups.make(broker)
+    lines = '{"body":"x"}\n' * 15_002
+    receipts = broker.http("POST", "/topics/t/a", lines, {"Content-Type": "application/x-ndjson"}).body.splitlines()
+    ids = [json.loads(receipt)["id"] for receipt in receipts]
+    clients = connect(broker, timeout=5)
+    clients[0].cancel_jobs("g", ids[1:-1]).value()
+    assert_refused([c.cancel_jobs("g", ids[-1]) for c in clients], "too_many")
+
+
+def test_listed_jobs_are_partial_while_a_member_is_missing(cluster: Cluster, connect: Connect) -> None:
+    # Broken if the client drops the mark, which is on the page and not on its jobs.
+    broker, other = cluster.make(2)
+    groups.make(broker)
+    broker.publish("t/a", "job")
+    other.stop()
+    for c in connect(broker):
+        assert [job["partial"] for job in c.jobs("g").value()] == [True], c.form
+
+
+def test_a_body_that_was_cut_is_not_parsed(broker: Broker) -> None:
+    # Broken if json() reports a syntax error in a valid body, or returns the first digits of a number.
+    groups.make(broker)
+    broker.publish("t/a", json.dumps("x" * 5000))
+    url, clients = f"http://127.0.0.1:{broker.port}", Path(__file__).parents[3] / "clients"
+    python = f"import hearsay; next(iter(hearsay.Client('{url}').jobs('g'))).json()"
+    node = f"import {{Client}} from './src/index.js'; for await (const job of new Client('{url}').jobs('g')) job.json()"
+    for folder, command in {
+        "python": [sys.executable, "-Bc", python],
+        "javascript": ["node", "--input-type=module", "-e", node],
+    }.items():
+        done = subprocess.run(command, cwd=clients / folder, capture_output=True, text=True, timeout=60)
+        assert "only the start of its 5002 bytes" in done.stderr, done.stderr
 
 
 def test_workers_name_themselves(cluster: Cluster, connect: Connect) -> None:
