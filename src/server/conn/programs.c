@@ -3,6 +3,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front/access.h"
+#include "front/group_report.h"
+#include "front/groups.h"
 #include "front/inquiry.h"
 #include "front/render.h"
 #include "front/take.h"
@@ -25,6 +27,7 @@ struct program {
     struct mono          active_at;
     struct publish_meter published, read;
     uint64_t             published_count, read_count, lag_ms;
+    uint64_t             group; /* the id of the work group from which it has read last, or 0 */
     bool                 uses_http, uses_json;
     struct program_name  name;
 };
@@ -130,7 +133,15 @@ programs_count_read(struct conn *c, uint32_t messages, struct wall published)
     publish_meter_add(&p->read, p->active_at, messages, 0);
     p->read_count += messages;
     p->lag_ms           = age_ms(c->server, published);
+    p->group            = 0;
     c->program.position = published;
+}
+
+void
+programs_count_job(struct conn *c, uint64_t group, struct wall published)
+{
+    programs_count_read(c, 1, published);
+    c->program.row->group = group;
 }
 
 void
@@ -169,6 +180,16 @@ survey_connections(struct server *s, struct listed_program *list)
         if (is_stalled && age_ms(s, c->program.position) > item->lag_ms)
             item->lag_ms = age_ms(s, c->program.position);
     }
+}
+
+/* A worker's broker learns only from the group's next figures that a job was the last one. */
+static uint64_t
+find_lag_ms(const struct server *s, const struct program *p)
+{
+    if (p->group == 0)
+        return p->lag_ms;
+    const struct group *g = groups_find_by_id(server_groups(s), p->group);
+    return g && group_waiting_count(g) > 0 ? p->lag_ms : 0;
 }
 
 static void
@@ -257,7 +278,8 @@ programs_answer(struct server *s, const struct inquiry *q, struct inquiry_answer
             continue;
         struct listed_program item = list[i].key == p->key ? list[i] : (struct listed_program){0};
         item.row                   = p;
-        item.lag_ms                = item.lag_ms > p->lag_ms ? item.lag_ms : p->lag_ms;
+        uint64_t lag_ms            = find_lag_ms(s, p);
+        item.lag_ms                = item.lag_ms > lag_ms ? item.lag_ms : lag_ms;
         item.order                 = rank_program(&item, q->from, now);
         list[count++]              = item;
     }

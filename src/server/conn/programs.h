@@ -35,6 +35,8 @@ struct program_link {
 void programs_count_publish(struct conn *c, size_t bytes);
 /* `published` is the time of the messages. */
 void programs_count_read(struct conn *c, uint32_t messages, struct wall published);
+/* The same for one message of the work group with this id. */
+void programs_count_job(struct conn *c, uint64_t group, struct wall published);
 /* Notes that the connection waits for messages, and so does not lag. */
 void programs_note_waiting(struct conn *c);
 

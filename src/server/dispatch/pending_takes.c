@@ -168,7 +168,7 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
         settle_message(s, r, w->mark, GROUP_BACK);
     } else {
         if (take->conn->program.is_counted)
-            programs_count_read(take->conn, 1, e->wall);
+            programs_count_job(take->conn, take->group, e->wall);
         take->has_delivered = true;
         take->is_full       = !take->given(take->conn, take->group, e, w->attempt);
     }

@@ -8,6 +8,7 @@ import pytest
 
 from support import releases
 from support.cluster import Http, JsonSocket, wait_for
+from support.groups import make, take
 from support.mqtt import Wire, packet, text
 from support.stream_socket import StreamSocket
 
@@ -64,6 +65,18 @@ def test_programs_of_all_brokers_are_listed(cluster):
 
 
 @pytest.mark.both_engines
+def test_a_worker_lags_only_while_jobs_wait(broker):
+    # Broken if a worker keeps the age of its last job although it has emptied the queue.
+    make(broker)
+    for _ in range(2):
+        broker.publish("t/a", "x")
+    wait_for(lambda: broker.http("GET", "/groups/g").json().get("waiting") == 2, what="the figures")
+    take(broker)
+    assert list_programs(broker)[0]["lag_ms"] > 0
+    take(broker)
+    wait_for(lambda: list_programs(broker)[0]["lag_ms"] == 0, 10, "the end of the lag")
+
+
 def test_a_stream_that_is_not_read_lags(broker):
     # Broken if lag is updated only by deliveries, of which a stuck reader gets none.
     with socket.socket() as stream:
