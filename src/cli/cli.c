@@ -6,6 +6,7 @@
 #include "cli/find_broker.h"
 #include "cli/layers.h"
 #include "cli/local_admin.h"
+#include "core/types/types_text.h"
 #include "io/clock.h"
 
 #include <errno.h>
@@ -187,10 +188,9 @@ cli_has_code(const struct hearsay *h, const char *code)
 bool
 cli_check_id(const struct options *o, const char *id)
 {
-    size_t bytes = strspn(id, "0123456789abcdefABCDEF-");
     if (*id == '\0')
         cli_sayf(o, "an id is empty: check the shell variable that should hold it\n");
-    else if (id[bytes] != '\0' || bytes > CLI_ID_BYTES_MAX)
+    else if (strlen(id) > CLI_ID_BYTES_MAX || !mark_parse(str_of(id), &(struct mark){0}))
         cli_sayf(o, "'%s' is not the id of a message, which looks like 00c0ffee00c0ffee-42\n", id);
     else
         return true;

@@ -51,6 +51,9 @@ report_creation(const struct options *o, struct str json)
     else
         cli_sayf(o, "%s existed already: it keeps its progress, and has the options you gave\n",
                  group);
+    if (view_get(&answer, "dead_letters_of"))
+        cli_sayf(o, "the letters that %s skips or finishes no longer count as dead in %.*s\n",
+                 group, STR_ARG(view_raw(&answer, "dead_letters_of")));
     if (!view_get(&answer, "only_topic"))
         return EXIT_OK;
     cli_sayf(o,
@@ -81,12 +84,10 @@ group_create(struct hearsay *h, const struct options *o)
 static int
 post_change(struct hearsay *h, const struct options *o, struct str form)
 {
-    const char *group = o->operand[1], *body;
-    char        path[GROUP_PATH_BYTES];
-    size_t      bytes;
-    struct str  answer;
-    snprintf(path, sizeof path, "/groups/%.128s", group);
-    enum hearsay_status status = hearsay_get(h, path, NULL, 0, &body, &bytes);
+    const char         *group = o->operand[1];
+    struct view         present;
+    struct str          answer;
+    enum hearsay_status status = group_look_up(h, group, &present);
     if (status == HEARSAY_REFUSED && cli_has_code(h, "no_group")) {
         cli_sayf(o, "there is no group %s: 'hearsay groups create' makes one (no_group)\n", group);
         return EXIT_REFUSED;
@@ -119,10 +120,19 @@ group_remove_by_name(struct hearsay *h, const struct options *o)
     char        path[GROUP_PATH_BYTES];
     const char *body;
     size_t      bytes;
+    struct view group;
     snprintf(path, sizeof path, "/groups/%.128s", o->operand[1]);
-    enum hearsay_status status = hearsay_delete(h, path, NULL, 0, &body, &bytes);
+    enum hearsay_status status = group_look_up(h, o->operand[1], &group);
+    unsigned long long  dead   = status == HEARSAY_OK ? view_count(&group, "dead") : 0;
+    if (status == HEARSAY_OK)
+        status = hearsay_delete(h, path, NULL, 0, &body, &bytes);
     if (status != HEARSAY_OK)
         return cli_fail(o->command, h, status);
     cli_sayf(o, "%s is removed\n", o->operand[1]);
+    if (dead > 0)
+        cli_sayf(o,
+                 "%llu dead letter%s on $dead/%s/#, and will count as dead in a new group of that "
+                 "name: discard %s there, or use 'hearsay delete'\n",
+                 dead, dead == 1 ? " stays" : "s stay", o->operand[1], dead == 1 ? "it" : "them");
     return EXIT_OK;
 }

@@ -11,6 +11,10 @@
 
 enum { GROUP_PATH_BYTES = 256, GROUP_FIRST_ID_INDEX = 2 };
 
+#define JOB_PARTIAL_REMARK                                                                         \
+    "a broker is missing, not ready or too old, so this may be out of date, and jobs that are "    \
+    "running may seem to be waiting\n"
+
 /* ---- groups.c ---- */
 
 /* Appends NAME=VALUE to a form, with the value escaped. */
@@ -21,6 +25,10 @@ enum hearsay_status group_post(struct hearsay *h, const char *group, const char 
                                struct str form, struct str *answer);
 /* Lets the next requests take as long as a call for all dead letters may need. */
 void group_allow_long_call(struct hearsay *h);
+/* Opens the answer to GET /groups/GROUP, which is valid until the next request. */
+enum hearsay_status group_look_up(struct hearsay *h, const char *group, struct view *answer);
+/* Says so if no worker of the group is connected.  It is silent if the broker does not tell. */
+void group_mention_absent_workers(struct hearsay *h, const char *group);
 
 /* ---- group_setup.c ---- */
 

@@ -23,7 +23,8 @@ static const struct option_row rows[] = {
     {"json", OPTION_FLAG, NULL, "", "with list, show, jobs and changes to chosen jobs: print JSON"},
     {"state", OPTION_TEXT, "unfinished", "STATE",
      "with jobs: waiting, leased, retrying, dead or settled"},
-    {"contains", OPTION_TEXT, NULL, "TEXT", "with jobs: only those with this in the topic or body"},
+    {"contains", OPTION_TEXT, NULL, "TEXT",
+     "with jobs: search topics, bodies and dead jobs' reasons"},
     {"limit", OPTION_NUMBER, "100", "N", "with jobs: list at most this many; 0 lists all"},
     {"all", OPTION_FLAG, NULL, "", "with discard: discard all dead letters"},
     {"topic", OPTION_LIST, NULL, "FILTER", "with create: the topics of the jobs; repeatable"},
@@ -172,6 +173,34 @@ cli_print_groups(struct str items)
     mem_free(sorted);
 }
 
+enum hearsay_status
+group_look_up(struct hearsay *h, const char *group, struct view *answer)
+{
+    char        path[GROUP_PATH_BYTES];
+    const char *body;
+    size_t      bytes;
+    snprintf(path, sizeof path, "/groups/%.128s", group);
+    enum hearsay_status status = hearsay_get(h, path, NULL, 0, &body, &bytes);
+    return status == HEARSAY_OK && !view_open(answer, str_of(body)) ? HEARSAY_BROKEN : status;
+}
+
+/* The brokers do the jobs of a hook themselves. */
+static void
+note_absent_workers(const char *name, const struct view *group)
+{
+    const struct json_value *workers = view_get(group, "workers");
+    if (workers && view_items(workers).n == 0 && !view_get(group, "hook"))
+        fprintf(stderr, "hearsay " NAME ": no worker of %s is connected, so its jobs wait\n", name);
+}
+
+void
+group_mention_absent_workers(struct hearsay *h, const char *group)
+{
+    struct view answer;
+    if (group_look_up(h, group, &answer) == HEARSAY_OK)
+        note_absent_workers(group, &answer);
+}
+
 /* Shows all groups if `name` is NULL. */
 static int
 show_groups(struct hearsay *h, const char *name, bool is_json)
@@ -193,7 +222,10 @@ show_groups(struct hearsay *h, const char *name, bool is_json)
         putchar('\n');
         table_print(workers, worker_column, sizeof worker_column / sizeof *worker_column);
     }
-    return cli_finish(NAME);
+    int code = cli_finish(NAME);
+    if (name && !is_json)
+        note_absent_workers(name, &answer);
+    return code;
 }
 
 /* ---- changing ---- */
@@ -281,10 +313,13 @@ cli_retry_dead(struct hearsay *h, const char *command, const char *group, bool n
     if (count > 0 || !names_each)
         fprintf(stderr, "hearsay %s: retried %llu %sdead letter%s\n", command, count,
                 names_each ? "more " : "", count == 1 ? "" : "s");
-    count = view_count(&answer, "skipped");
+    bool has_retried = view_count(&answer, "retried") > 0;
+    count            = view_count(&answer, "skipped");
     if (count > 0)
         fprintf(stderr, "hearsay %s: skipped %llu dead letter%s outside the group's topics\n",
                 command, count, count == 1 ? "" : "s");
+    if (has_retried && !names_each)
+        group_mention_absent_workers(h, group);
     return EXIT_OK;
 }
 
@@ -333,6 +368,24 @@ run_discard(struct hearsay *h, const struct options *o)
     return has_ids(o) ? job_change_chosen(h, o) : job_change_discard_all(h, o);
 }
 
+/* The letters are counted first, because the figures are incomplete right after a rewind. */
+static int
+run_rewind(struct hearsay *h, const struct options *o)
+{
+    struct view         group;
+    enum hearsay_status status = group_look_up(h, o->operand[1], &group);
+    if (status != HEARSAY_OK && status != HEARSAY_REFUSED)
+        return cli_fail(NAME, h, status);
+    unsigned long long dead = status == HEARSAY_OK ? view_count(&group, "dead") : 0;
+    int                code = steer_group(h, o, "rewound");
+    if (code == EXIT_OK && dead > 0)
+        cli_sayf(o,
+                 "%llu dead letter%s dead even if the rewind repeats the job, so a retry would run "
+                 "it once more: 'hearsay groups discard %s --all' prevents that\n",
+                 dead, dead == 1 ? " stays" : "s stay", o->operand[1]);
+    return code;
+}
+
 #define A_GROUP "the name of a group"
 
 static const struct verb {
@@ -353,7 +406,7 @@ static const struct verb {
      NULL},
     {"pause", 1, 0, 0, A_GROUP, "", NULL, "paused"},
     {"resume", 1, 0, 0, A_GROUP, "", NULL, "resumed"},
-    {"rewind", 2, 0, 0, A_GROUP ", and a time such as 2h or earliest", "", NULL, "rewound"},
+    {"rewind", 2, 0, 0, A_GROUP ", and a time such as 2h or earliest", "", run_rewind, NULL},
     {"create", 1, 0, 0, A_GROUP, CREATE_OPTIONS, group_create, NULL},
     {"change", 1, 0, 0, A_GROUP, CHANGE_OPTIONS, group_change, NULL},
     {"remove", 1, 0, 0, A_GROUP, "", group_remove_by_name, NULL},
@@ -397,13 +450,20 @@ check_operands(const struct options *o, const struct verb *v)
         return false;
     }
     if (v->word_count > 0 && (o->operand[1][0] == '\0' || strpbrk(o->operand[1], "/?%# "))) {
-        cli_sayf(o, "'%s' is not the name of a group: 'hearsay groups' lists them\n",
+        cli_sayf(o,
+                 "'%s' is not the name of a group, which has 1 to 64 letters, digits, '-', '_' and "
+                 "'.'\n",
                  o->operand[1]);
         return false;
     }
     for (unsigned i = first_id; i < o->operand_count; i++)
-        if (!cli_check_id(o, o->operand[i]))
+        if (!cli_check_id(o, o->operand[i])) {
+            if (o->operand[i][0] != '\0')
+                cli_sayf(
+                    o, "to find a job by its text, use 'hearsay groups jobs %s --contains TEXT'\n",
+                    o->operand[1]);
             return false;
+        }
     return true;
 }
 

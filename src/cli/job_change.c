@@ -60,9 +60,13 @@ job_change_chosen(struct hearsay *h, const struct options *o)
     for (struct str rest = view_items(view_get(&answer, "jobs")); view_next(&rest, &item);)
         if (!view_open(&job, item.raw) || !report_job(o, change, &job))
             are_all_changed = false;
+    if (view_get(&answer, "partial"))
+        cli_sayf(o, JOB_PARTIAL_REMARK);
     if (options_flag(o, "json"))
         message_view_print_json(json);
     int code = cli_finish(o->command);
+    if (strcmp(change->verb, "retry") == 0 && view_count(&answer, "changed") > 0)
+        group_mention_absent_workers(h, o->operand[1]);
     return are_all_changed ? code : EXIT_ERROR;
 }
 

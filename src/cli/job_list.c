@@ -133,16 +133,16 @@ read_page(struct hearsay *h, const struct options *o, uint64_t room, struct list
 static void
 mention_dead_jobs(struct hearsay *h, const struct options *o)
 {
-    char        path[GROUP_PATH_BYTES];
-    const char *body;
-    size_t      bytes;
     struct view group;
-    snprintf(path, sizeof path, "/groups/%.128s", o->operand[1]);
-    if (hearsay_get(h, path, NULL, 0, &body, &bytes) != HEARSAY_OK ||
-        !view_open(&group, str_of(body)))
+    if (group_look_up(h, o->operand[1], &group) != HEARSAY_OK)
         return;
     unsigned long long count = view_count(&group, "dead");
-    if (count > 0)
+    if (count > 0 && options_text(o, "contains"))
+        cli_sayf(o,
+                 "this has searched only the unfinished jobs: add --state dead to search the %llu "
+                 "dead job%s of %s\n",
+                 count, count == 1 ? "" : "s", o->operand[1]);
+    else if (count > 0)
         cli_sayf(o, "%s also has %llu dead job%s, which --state dead lists\n", o->operand[1], count,
                  count == 1 ? "" : "s");
 }
@@ -170,8 +170,7 @@ list_jobs(struct hearsay *h, const struct options *o)
     if (has_more)
         cli_sayf(o, "there may be more jobs: raise --limit, or give --limit 0 for all\n");
     if (list.is_partial)
-        cli_sayf(o, "a broker has not answered or is too old, so the jobs of its workers may seem "
-                    "to be waiting\n");
+        cli_sayf(o, JOB_PARTIAL_REMARK);
     if (!options_is_typed(o, "state"))
         mention_dead_jobs(h, o);
     return EXIT_OK;

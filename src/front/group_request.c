@@ -15,6 +15,7 @@
 #include "front/hook_group.h"
 #include "front/releases.h"
 #include "front/render.h"
+#include "front/seen_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,6 +74,14 @@ refuse_parameter(struct group_refusal *w, const char *why)
 }
 
 static bool
+refuse_value(struct group_refusal *w, const char *rule, struct str value)
+{
+    refuse_parameter(w, rule);
+    seen_value_append(w->why, sizeof w->why, value);
+    return false;
+}
+
+static bool
 refuse_forbidden(struct group_refusal *w)
 {
     return set_refusal(
@@ -95,6 +104,17 @@ refuse_control(struct group_refusal *w)
     set_refusal(w, 403, "forbidden",
                 "this broker has protect-groups, so only the user who created the group and "
                 "administrators may do this: ask one of them");
+    w->is_specific = true;
+    return false;
+}
+
+static bool
+refuse_ledger(struct group_refusal *w)
+{
+    set_refusal(w, 403, "forbidden",
+                "this broker has protect-groups, and a group NAME.dead keeps track of the dead "
+                "letters of NAME, so only the user who created NAME and administrators may create "
+                "or use it: choose another name");
     w->is_specific = true;
     return false;
 }
@@ -187,11 +207,18 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
         refuse_control(refusal);
         return NULL;
     }
+    if (purpose != GROUP_TO_SHOW && !server_may_work_for_group(c, g)) {
+        refuse_ledger(refusal);
+        return NULL;
+    }
     if (g)
         return g;
     const struct group *near = groups_find_similar(all, name);
     set_refusal(refusal, 404, "no_group",
                 "there is no such group: POST /groups/NAME?topic=FILTER makes it");
+    if (group_name_is_valid(name))
+        snprintf(refusal->why, sizeof refusal->why,
+                 "there is no such group: POST /groups/%.*s?topic=FILTER makes it", STR_ARG(name));
     refusal->is_removed = groups_is_removed(all, name);
     if (near && group_request_may_read(c, near))
         snprintf(refusal->why, sizeof refusal->why, "there is no such group: did you mean %.*s?",
@@ -267,9 +294,10 @@ static bool
 read_options(const struct group_request *request, struct group_options *o, struct group_refusal *w)
 {
     if (!read_ms(request, GROUP_LEASE, &o->lease_ms) || o->lease_ms < LEASE_MS_MIN)
-        return refuse_parameter(w, "lease must be a time from 100ms to 1d");
+        return refuse_value(w, "lease must be a time from 100ms to 1d",
+                            request->given[GROUP_LEASE]);
     if (!read_ms(request, GROUP_RETRY, &o->retry_ms))
-        return refuse_parameter(w, "retry must be a time up to 1d");
+        return refuse_value(w, "retry must be a time up to 1d", request->given[GROUP_RETRY]);
     if (!read_number(request, GROUP_MAX_DELIVER, ATTEMPTS_MAX, &o->attempts) ||
         !read_number(request, GROUP_ATTEMPTS, ATTEMPTS_MAX, &o->attempts))
         return refuse_parameter(w, "attempts must be a number from 1 to 1000000");
@@ -299,7 +327,7 @@ read_alarms(const struct server *s, const struct group_request *request, struct 
         o->alarm_after_ms = 0;
     else if (after.p &&
              (!text_to_ms(after, &o->alarm_after_ms) || o->alarm_after_ms > UINT64_C(365) * DAY_MS))
-        return refuse_parameter(w, "alarm_after must be a time up to 365d, or 0 for no alarm");
+        return refuse_value(w, "alarm_after must be a time up to 365d, or 0 for no alarm", after);
     bool asks = o->alarm_dead > was.alarm_dead ||
                 (o->alarm_after_ms > 0 && o->alarm_after_ms != was.alarm_after_ms);
     const char *older = asks ? server_find_older_member(s, RELEASE_0_5_0) : NULL;
@@ -425,6 +453,28 @@ has_room_for_group(const struct conn *c, struct str name, struct group_refusal *
            set_refusal(w, 507, "too_many", "there are 1000 groups: remove some first");
 }
 
+/* Returns the group whose ledger this definition describes, or NULL. */
+static const struct group *
+find_ledger_owner(const struct server *s, const struct group_definition *made)
+{
+    const struct group *g = groups_find_by_ledger_name(server_groups(s), made->name);
+    if (!g)
+        return NULL;
+    const struct group_ledger_names names = group_name_ledger(g);
+    return str_eq(made->filter, str_of(names.filter)) ? g : NULL;
+}
+
+/* The letters before the start of a ledger count as discarded, so by default it skips none. */
+static bool
+read_first_start(const struct server *s, const struct group_request *request,
+                 struct group_definition *made, struct group_refusal *w)
+{
+    struct group_request completed = *request;
+    if (!is_given(request, GROUP_START) && find_ledger_owner(s, made))
+        completed.given[GROUP_START] = STR("earliest");
+    return read_start(s, &completed, made, w);
+}
+
 static bool
 read_definition(const struct conn *c, const struct group_request *request, const struct group *g,
                 struct buf *room, struct group_definition *made, struct group_refusal *w)
@@ -442,11 +492,14 @@ read_definition(const struct conn *c, const struct group_request *request, const
                            " are for hooks: choose another one");
     if (g && group_belongs_to_hook(g))
         return group_request_may_read(c, g) ? refuse_hook_group(w) : refuse_forbidden(w);
+    if (!request->opens_ledger &&
+        !(g ? server_may_work_for_group(c, g) : server_may_name_group(c, request->name)))
+        return refuse_ledger(w);
     if (!server_may_group(s))
         return set_refusal(w, 409, "older_broker", GROUP_OLDER_BROKER);
     if (!read_filters(c, request, g, room, made, w) || !read_options(request, &made->options, w) ||
         !read_order(request, g, &made->options, w) ||
-        !(g ? parse_start(s, request, &ignored, w) : read_start(s, request, made, w)))
+        !(g ? parse_start(s, request, &ignored, w) : read_first_start(s, request, made, w)))
         return false;
     if (is_given(request, GROUP_PER_WORKER) && made->options.per_worker > 0 &&
         !server_may_limit_workers(s))
@@ -480,6 +533,20 @@ group_request_accepts(const struct server *s, struct str name, enum group_parame
            (made.options.per_worker == 0 || server_may_limit_workers(s));
 }
 
+static void
+report_new_ledger(const struct server *s, const struct group_definition *made, struct buf *out)
+{
+    const struct group *owner = find_ledger_owner(s, made);
+    if (!owner)
+        return;
+    render_string(out, "dead_letters_of", group_name(owner));
+    if (group_status(owner)->dead > 0 && (made->starts_at_latest || made->since.ms != 0))
+        tracef(TRACE_WARN,
+               "work group %.*s: the new group %.*s has a start of its own, and the earlier dead "
+               "letters no longer count as dead; rewind it to earliest to get them back",
+               STR_ARG(group_name(owner)), STR_ARG(made->name));
+}
+
 static enum err
 define_group(struct conn *c, const struct group_request *request, struct buf *out,
              struct group_refusal *refusal, uint64_t ref)
@@ -497,6 +564,8 @@ define_group(struct conn *c, const struct group_request *request, struct buf *ou
         e = ERR_NOTFOUND;
     else
         e = server_define_group(c, &made, ref);
+    if (e == ERR_OK && !g)
+        report_new_ledger(conn_server(c), &made, out);
     buf_fini(&filters);
     return e;
 }

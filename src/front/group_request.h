@@ -59,6 +59,7 @@ struct group_request {
     /* Filters in addition to given[GROUP_TOPIC]; there is room for one too many. */
     struct str filters[GROUP_FILTERS_MAX + 1];
     uint32_t   filter_count;
+    bool opens_ledger; /* the broker defines a ledger for a retry, which any worker may ask for */
 };
 
 static inline void

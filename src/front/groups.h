@@ -59,6 +59,12 @@ uint64_t server_group_owner(const struct conn *c);
 /* Returns false if the option `protect-groups` keeps the client from dropping the group's jobs.
  * Whoever controls a group also controls the ledger of its dead letters. */
 bool server_may_control_group(const struct conn *c, const struct group *g);
+/* Returns false if the group is a ledger that the client does not control.  To finish a letter
+ * there is to discard it.  `g` may be NULL. */
+bool server_may_work_for_group(const struct conn *c, const struct group *g);
+/* Returns false if that option keeps this name of a new group for the ledger of a group that the
+ * client does not control, or that does not exist yet. */
+bool server_may_name_group(const struct conn *c, struct str name);
 
 /* Publishes the record that creates or changes a group, or removes it if made->ends is set.  The
  * function checks nothing.  The caller must check server_may_group(), validate *made, and check the
@@ -157,7 +163,9 @@ struct group_workers {
 struct group_answers {
     const struct group_workers *workers;
     struct str                  text; /* the joined answers to server_ask_about_jobs() */
-    bool is_partial; /* a reachable broker has not answered in time, or is too old to answer */
+    /* A broker has not answered in time, or is too old to answer.  For server_ask_about_jobs(), a
+     * member that is unreachable counts, too. */
+    bool is_partial;
     /* The rest belongs to server_forward_result(), whose `workers` hold the message `held`. */
     const struct group_result *result;
     struct mark                held;

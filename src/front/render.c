@@ -217,7 +217,7 @@ lost(struct buf *out, const struct entry *e)
 }
 
 static void
-message(struct buf *out, const struct entry *e, struct str cursor, size_t *at)
+message(struct buf *out, const struct entry *e, bool has_stamp, struct str cursor, size_t *at)
 {
     char time[WALL_TEXT_BYTES];
     wall_text(e->wall, time);
@@ -225,10 +225,12 @@ message(struct buf *out, const struct entry *e, struct str cursor, size_t *at)
     id_or_not_stored(out, e->mark);
     render(out, STR(",\"topic\":"));
     render_text(out, e->topic);
-    render(out, STR(",\"lamport\":"));
-    render_u64(out, e->lamport);
-    render(out, STR(",\"origin\":"));
-    render_text(out, origin_shown(e->origin));
+    if (has_stamp) {
+        render(out, STR(",\"lamport\":"));
+        render_u64(out, e->lamport);
+        render(out, STR(",\"origin\":"));
+        render_text(out, origin_shown(e->origin));
+    }
     render(out, STR(",\"time\":"));
     quoted(out, str_of(time));
     if (e->headers.n > 0)
@@ -250,13 +252,19 @@ message(struct buf *out, const struct entry *e, struct str cursor, size_t *at)
 void
 render_message(struct buf *out, const struct entry *e, struct str cursor)
 {
-    message(out, e, cursor, NULL);
+    message(out, e, true, cursor, NULL);
+}
+
+void
+render_message_without_stamp(struct buf *out, const struct entry *e)
+{
+    message(out, e, false, STR(""), NULL);
 }
 
 void
 render_message_around(struct buf *out, const struct entry *e, struct str cursor, size_t *at)
 {
-    message(out, e, cursor, at);
+    message(out, e, true, cursor, at);
 }
 
 static void

@@ -40,6 +40,8 @@ void render_message_around(struct buf *out, const struct entry *e, struct str cu
  * "retain":true,"body":...,"cursor":...}; `cursor` may be empty.  Of one that is live there is no
  * id, but "stored":false and, where some before it are lost, "lost":N. */
 void render_message(struct buf *out, const struct entry *e, struct str cursor);
+/* The same without "lamport", "origin" and "cursor". */
+void render_message_without_stamp(struct buf *out, const struct entry *e);
 
 /* {"stream":...,"origin":...,"from":...,"to":...}: messages that are gone. */
 void render_gap(struct buf *out, const struct entry *gap);

@@ -137,14 +137,16 @@ is_refused_for_good(const struct worker *w, enum hearsay_status s)
 
 /* Creates the group with the filters from `first_index` on, unless it exists. */
 static enum hearsay_status
-post_filters(const struct worker *w, const char *start, const struct option_value *filters,
-             unsigned first_index, struct str *answer)
+post_filters(const struct worker *w, const struct option_value *filters, unsigned first_index,
+             struct str *answer)
 {
-    struct buf form = {0};
-    buf_sayf(&form, "start=%s", start);
+    struct buf  form  = {0};
+    const char *order = options_text(w->options, "ordered-by");
+    if (order)
+        buf_sayf(&form, "ordered_by=%s", order);
     /* The last filter goes first, because a broker of 0.4.0 reads only one. */
     for (unsigned i = filters->count; i-- > first_index;) {
-        buf_sayf(&form, "&topic=");
+        buf_sayf(&form, "%stopic=", form.n > 0 ? "&" : "");
         for (const char *c = filters->text[i]; *c != '\0'; c++)
             buf_sayf(&form, "%%%02X", (unsigned char)*c);
     }
@@ -158,16 +160,16 @@ post_filters(const struct worker *w, const char *start, const struct option_valu
  * returns false.  A group that 0.4.0 made from the same options has only the last --topic, and a
  * broker of 0.5.0 refuses the others for it. */
 static bool
-make_group(const struct worker *w, const char *start)
+make_group(const struct worker *w)
 {
     const struct option_value *filters = options_value(w->options, "topic");
     const unsigned             last    = filters->count - 1;
     struct str                 answer;
     struct view                defined;
-    enum hearsay_status        s = post_filters(w, start, filters, 0, &answer);
+    enum hearsay_status        s = post_filters(w, filters, 0, &answer);
     bool was_refused = last > 0 && s == HEARSAY_REFUSED && cli_has_code(w->h, "other_topic");
     if (was_refused)
-        s = post_filters(w, start, filters, last, &answer);
+        s = post_filters(w, filters, last, &answer);
     if (s != HEARSAY_OK) {
         cli_fail(NAME, w->h, s);
         return false;
@@ -176,6 +178,9 @@ make_group(const struct worker *w, const char *start)
         print_line(
             "warning: the group %s has only the topic %s; create another group for the others",
             w->group, filters->text[last]);
+    if (view_open(&defined, answer) && view_get(&defined, "dead_letters_of"))
+        print_line("the letters that %s finishes no longer count as dead in %.*s", w->group,
+                   STR_ARG(view_raw(&defined, "dead_letters_of")));
     return true;
 }
 
@@ -373,13 +378,11 @@ run_worker(const struct options *o)
         w.words[i] = (char *)(uintptr_t)o->operand[i];
     hearsay_set_timeouts(w.h, ANSWER_MS, ANSWER_MS);
     snprintf(w.group, sizeof w.group, "%s", options_text(o, "group"));
-    const char *topic = options_text(o, "topic"), *order = options_text(o, "ordered-by");
-    char        start[40];
-    int         code = EXIT_REFUSED;
-    snprintf(start, sizeof start, order ? "latest&ordered_by=%s" : "latest", order);
+    const char *topic = options_text(o, "topic");
+    int         code  = EXIT_REFUSED;
     if (options_flag(o, "retry-dead"))
         code = cli_retry_dead(w.h, NAME, w.group, true);
-    else if (!topic || make_group(&w, start))
+    else if (!topic || make_group(&w))
         code = run_take_loop(&w);
     hearsay_close(w.h);
     return code;

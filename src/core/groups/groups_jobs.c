@@ -248,6 +248,17 @@ group_ask_about_job(struct buf *question, struct mark m)
     group_put_mark(question, &(struct group_stream_cache){0}, m);
 }
 
+bool
+group_question_awaits_disk(const struct group *g, struct str question)
+{
+    struct str  jobs = str_cut(question, 2, question.n);
+    struct mark m;
+    while (str_starts(question, STR(GROUP_ASK_OUTCOMES)) && group_parse_mark(&jobs, &m))
+        if (group_item(g, m) && group_item(g, m)->is_ending)
+            return true;
+    return false;
+}
+
 void
 group_answer_question(const struct group *g, struct str question, struct str broker,
                       struct mono now, struct buf *answer)
@@ -263,7 +274,8 @@ group_answer_question(const struct group *g, struct str question, struct str bro
         {
             group_put_mark(answer, &cache, LIST_OF(in, struct group_item, lease)->mark);
         }
-    } else if (str_starts(question, STR(GROUP_ASK_ATTEMPTS))) {
+    } else if (str_starts(question, STR(GROUP_ASK_ATTEMPTS)) ||
+               str_starts(question, STR(GROUP_ASK_OUTCOMES))) {
         while (answer->n < ANSWER_BYTES_MAX && group_parse_mark(&jobs, &m))
             if (group_item(g, m))
                 put_attempts(answer, group_item(g, m), broker, now);

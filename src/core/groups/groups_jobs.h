@@ -71,9 +71,14 @@ void group_retry_job_now(struct group *g, struct mark m);
 #define GROUP_ASK_LEASES "l "   /* Which jobs do your workers hold? */
 #define GROUP_ASK_ATTEMPTS "a " /* What do you know about the attempts of the following jobs? */
 #define GROUP_ASK_RATES "r "    /* see groups_rates.h */
+/* The same as GROUP_ASK_ATTEMPTS, but answer only when the results that you have are stored. */
+#define GROUP_ASK_OUTCOMES "o "
 
-/* Appends a job to a question that begins with GROUP_ASK_ATTEMPTS. */
+/* Appends a job to a question that begins with GROUP_ASK_ATTEMPTS or GROUP_ASK_OUTCOMES. */
 void group_ask_about_job(struct buf *question, struct mark m);
+/* Returns true if the question is GROUP_ASK_OUTCOMES, and the result of one of its jobs is on its
+ * way to this broker's disk.  A worker's last "fail" is answered before its letter is stored. */
+bool group_question_awaits_disk(const struct group *g, struct str question);
 /* Appends this broker's answer, which is empty for an unknown question.  `broker` is its name. */
 void group_answer_question(const struct group *g, struct str question, struct str broker,
                            struct mono now, struct buf *answer);

@@ -52,6 +52,26 @@ group_of_ledger(const struct group *ledger)
     return g && group_ledger(g) == ledger ? g : NULL;
 }
 
+bool
+group_is_ledger_name(struct str name)
+{
+    return name.n > strlen(SUFFIX) &&
+           str_eq(str_cut(name, name.n - strlen(SUFFIX), name.n), STR(SUFFIX));
+}
+
+/* A shortened name cannot be turned back, so all groups are tried. */
+const struct group *
+groups_find_by_ledger_name(const struct groups *gs, struct str name)
+{
+    size_t at = 0;
+    for (const struct group *g; group_is_ledger_name(name) && (g = groups_next(gs, &at));) {
+        const struct group_ledger_names names = group_name_ledger(g);
+        if (str_eq(name, str_of(names.name)))
+            return g;
+    }
+    return NULL;
+}
+
 struct group_stored_figures
 letters_find_stored(const struct group *g)
 {

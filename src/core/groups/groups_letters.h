@@ -57,6 +57,10 @@ struct group_ledger_names group_name_ledger(const struct group *g);
 struct group *group_ledger(const struct group *g);
 /* Returns the group whose ledger this is, or NULL. */
 const struct group *group_of_ledger(const struct group *ledger);
+/* Returns true if a ledger could have this name. */
+bool group_is_ledger_name(struct str name);
+/* Returns the group whose ledger has or will have this name, or NULL. */
+const struct group *groups_find_by_ledger_name(const struct groups *gs, struct str name);
 
 /* During a pass, the groups keep their earlier counts.  After its end, each letter counts at once.
  */

@@ -98,6 +98,23 @@ http_message_is_awaited(struct conn *c, struct http_conn *h, const struct mark *
     return false;
 }
 
+bool
+http_message_may_be_stale(const struct server *s)
+{
+    return server_readiness(s).kind != READINESS_READY && server_has_others(s);
+}
+
+void
+http_message_reply_unknown(struct conn *c, const char *code, const char *detail)
+{
+    if (http_message_may_be_stale(conn_server(c)))
+        http_reply_problem(c, conn_state(c), 503, "not_ready",
+                           "this broker has not found the id, but is not ready, and may lack "
+                           "recent messages: ask another broker, or try again later");
+    else
+        http_reply_problem(c, conn_state(c), 404, code, detail);
+}
+
 /* ---- GET /messages/{id} ---- */
 
 /* A forbidden message gets the same answer as an unknown one. */
@@ -107,9 +124,10 @@ reply_with_message(struct conn *c, const struct entry *e)
     struct http_conn *h    = conn_state(c);
     struct http_said  said = {.status = 200, .type = HTTP_JSON};
     if (!e || !conn_may_read(c, e->topic)) {
-        http_reply_problem(c, h, 404, "no_message",
-                           "this broker has no message with this id that you may read: it may "
-                           "have expired or been deleted, or still be delayed");
+        http_message_reply_unknown(
+            c, "no_message",
+            "this broker has no message with this id that you may read: it may "
+            "have expired or been deleted, or still be delayed");
         return;
     }
     buf_reset(&h->text);

@@ -24,4 +24,10 @@ void http_message_read(struct conn *c, struct mark id, http_message_found *found
 bool http_message_is_awaited(struct conn *c, struct http_conn *h, const struct mark *id,
                              uint32_t count);
 
+/* Returns true if this broker is not ready and has peers, which may know more than it does. */
+bool http_message_may_be_stale(const struct server *s);
+/* Answers a request for an id that this broker lacks: with 404 and this code and detail, or with
+ * 503 if the client should ask another broker. */
+void http_message_reply_unknown(struct conn *c, const char *code, const char *detail);
+
 #endif

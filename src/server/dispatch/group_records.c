@@ -50,6 +50,8 @@ dispatch_on_record(struct server *s, const struct record *r)
 {
     groups_on_record(server_groups(s), r, server_now(s));
     groups_read_owner(server_groups(s), r);
+    if (str_eq(r->origin, server_origin(s)))
+        s->dispatch.groups->questions.own_record = r->mark;
     dispatch_schedule_restating(s, r);
     leftovers_on_record(&s->dispatch.groups->leftovers, r);
     if (server_broker(s))
@@ -151,6 +153,22 @@ server_may_control_group(const struct conn *c, const struct group *g)
     const struct group *owned = group_of_ledger(g) ? group_of_ledger(g) : g;
     return !c->server->config->protect_groups || conn_has_right(c, RIGHT_ADMIN) ||
            groups_owner(server_groups(c->server), group_name(owned)) == server_group_owner(c);
+}
+
+bool
+server_may_work_for_group(const struct conn *c, const struct group *g)
+{
+    return !c->server->config->protect_groups || !g || !group_of_ledger(g) ||
+           server_may_control_group(c, g);
+}
+
+bool
+server_may_name_group(const struct conn *c, struct str name)
+{
+    if (!c->server->config->protect_groups || !group_is_ledger_name(name))
+        return true;
+    const struct group *g = groups_find_by_ledger_name(server_groups(c->server), name);
+    return g ? server_may_control_group(c, g) : conn_has_right(c, RIGHT_ADMIN);
 }
 
 static enum err

@@ -6,7 +6,10 @@
  *   q NUMBER GROUP 0 0 j QUESTION         asks about jobs (core/groups/groups_jobs.h)
  *   w NUMBER WORKERS                      answers the first two; workers.h describes WORKERS
  *   v NUMBER VERDICTS WORKERS             answers the third
- *   j NUMBER ANSWER                       answers the fourth
+ *   j NUMBER STREAM SEQ ANSWER            answers the fourth
+ *
+ * The answer to GROUP_ASK_OUTCOMES can overtake the record that has ended a lease.  So it has the
+ * mark of its broker's newest record, for which the asking broker waits.  Others have "0 0".
  *
  * Releases up to 0.4.0 read a question only up to SEQ, and answer it at once with "w".  Release
  * 0.5.0 does the same with the fourth. */
@@ -51,6 +54,8 @@ struct own_question {
     group_answered *answered;
     uint32_t        awaited_count;
     struct addr     awaited[PARTNERS_MAX];
+    uint32_t        record_count;
+    struct mark     record[PARTNERS_MAX]; /* those that the answers about jobs have named */
     bool            lacks_answers, has_older_holder;
     struct buf      answers; /* the WORKERS or the ANSWER of each broker */
 };
@@ -136,6 +141,8 @@ is_stored_here(struct server *s, struct question *q)
     if (q->subject == ABOUT_CHANGE)
         return gives_up || server_readiness(s).is_relieved ||
                server_services(s)->has_record(s, q->mark);
+    if (q->subject == ABOUT_JOBS)
+        return gives_up || !group_question_awaits_disk(group_of(s, q), buf_str(&q->text));
     return group_confirm_result(group_of(s, q), &q->result, gives_up);
 }
 
@@ -160,6 +167,12 @@ send_reply(struct server *s, const struct reply *r)
     else
         buf_sayf(&text, "%c %llu ", q->subject == ABOUT_JOBS ? 'j' : 'w',
                  (unsigned long long)q->number);
+    if (q->subject == ABOUT_JOBS) {
+        bool        names_record = str_starts(buf_str(&q->text), STR(GROUP_ASK_OUTCOMES));
+        struct mark record       = names_record ? questions_of(s)->own_record : (struct mark){0};
+        buf_sayf(&text, "%llu %llu ", (unsigned long long)record.stream,
+                 (unsigned long long)record.seq);
+    }
     write_own_answer(s, q, &text);
     server_services(s)->send_frame(s, &r->to, buf_str(&text));
     buf_fini(&text);
@@ -250,15 +263,26 @@ ask_broker(struct server *s, struct own_question *own, const struct addr *to, st
         own->lacks_answers = true;
 }
 
+static bool
+has_unreachable_member(const struct server *s, const struct coordination *cluster)
+{
+    uint32_t member_count;
+    mem_free(server_services(s)->list_brokers(s, &member_count));
+    return member_count > cluster->count;
+}
+
 static void
 ask_all_brokers(struct server *s, struct own_question *own, const struct coordination *cluster)
 {
     struct question *q    = &own->q;
     struct buf       text = {0};
-    write_own_answer(s, q, &own->answers);
+    if (q->subject != ABOUT_JOBS) /* that answer may have to wait for the disk */
+        write_own_answer(s, q, &own->answers);
     write_question_head(q, &text);
-    if (q->subject == ABOUT_JOBS)
+    if (q->subject == ABOUT_JOBS) {
         buf_append(&text, buf_str(&q->text));
+        own->lacks_answers = has_unreachable_member(s, cluster);
+    }
     if (q->subject == ABOUT_RESULT)
         group_result_write(&q->result, &text);
     for (uint32_t i = 0; i < cluster->count; i++)
@@ -302,7 +326,12 @@ on_answer(struct server *s, const struct addr *from, uint8_t letter, struct str 
         own->lacks_answers = true;
         return;
     }
-    if (letter == 'v') {
+    if (letter == 'j') {
+        struct mark m;
+        if (read_number(&text, &m.stream) && read_number(&text, &m.seq) && m.stream != 0 &&
+            m.stream <= INT64_MAX && m.seq != 0)
+            own->record[own->record_count++] = m;
+    } else if (letter == 'v') {
         struct buf again = {0};
         write_question_head(&own->q, &again);
         if (group_result_merge(&own->q.result, str_take_until(&text, ' '), &again))
@@ -375,6 +404,21 @@ answer_client(struct server *s, const struct own_question *own)
                                              .has_older_holder = own->has_older_holder});
 }
 
+/* Adds this broker's answer about jobs, or returns false if a result is still on its way here. */
+static bool
+complete_job_answers(struct server *s, struct own_question *own)
+{
+    while (own->record_count > 0 &&
+           server_services(s)->has_record(s, own->record[own->record_count - 1]))
+        own->record_count--;
+    bool may_wait = !mono_reached(server_now(s), own->q.until) && !server_readiness(s).is_relieved;
+    if (!is_stored_here(s, &own->q) || (own->record_count > 0 && may_wait))
+        return false;
+    own->lacks_answers |= own->record_count > 0;
+    write_own_answer(s, &own->q, &own->answers);
+    return true;
+}
+
 static void
 advance_question(struct server *s, struct own_question *own, const struct coordination *cluster)
 {
@@ -387,14 +431,15 @@ advance_question(struct server *s, struct own_question *own, const struct coordi
     }
     if (own->state == OWN_ASKING && !awaits_answers(s, own, cluster)) {
         own->state = OWN_STORING;
-        q->until   = mono_after(server_now(s), WAIT_MS);
+        q->until   = mono_after(server_now(s), q->subject == ABOUT_JOBS ? LOOK_WAIT_MS : WAIT_MS);
         if (q->subject == ABOUT_RESULT && find_adoption_obstacle(s) == ERR_OK)
             group_adopt_result(group_of(s, q), &q->result, server_vector(s), server_now(s));
     }
-    if (own->state == OWN_STORING && (q->subject != ABOUT_RESULT || is_stored_here(s, q))) {
-        answer_client(s, own);
-        free_question(s, own);
-    }
+    if (own->state != OWN_STORING || (q->subject == ABOUT_RESULT && !is_stored_here(s, q)) ||
+        (q->subject == ABOUT_JOBS && !complete_job_answers(s, own)))
+        return;
+    answer_client(s, own);
+    free_question(s, own);
 }
 
 /* ---- events ---- */

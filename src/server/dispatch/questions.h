@@ -17,11 +17,12 @@
 #include "server/server_private.h"
 
 struct questions {
-    struct list       frames;  /* those that have arrived since the last turn */
-    struct list       own;     /* this broker's open questions */
-    struct list       replies; /* the questions of other brokers that wait for the disk */
-    uint64_t          number;  /* of the newest own question */
-    uint64_t          weight;  /* of the forwarded results in `own` */
+    struct list frames;     /* those that have arrived since the last turn */
+    struct list own;        /* this broker's open questions */
+    struct list replies;    /* the questions of other brokers that wait for the disk */
+    uint64_t    number;     /* of the newest own question */
+    uint64_t    weight;     /* of the forwarded results in `own` */
+    struct mark own_record; /* the newest stored record that this broker has written for a group */
     struct loop_timer timer;
 };
 

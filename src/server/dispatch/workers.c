@@ -151,8 +151,8 @@ server_group_work(struct conn *c, struct str group, struct str worker, uint32_t 
                   group_given *given)
 {
     struct group *g = groups_find(server_groups(c->server), group);
-    if (!g || group_belongs_to_hook(g) || server_group_awaits(c, g) ||
-        group_worker_has_suspect(g, pool_handle(c)))
+    if (!g || group_belongs_to_hook(g) || !server_may_work_for_group(c, g) ||
+        server_group_awaits(c, g) || group_worker_has_suspect(g, pool_handle(c)))
         return;
     server_group_wait(c, g, want, true, given);
     dispatch_set_streaming(c);

@@ -153,6 +153,33 @@ def test_chosen_dead_letters_are_retried_or_discarded(broker):
     assert call(broker, "g/retry-dead").json()["retried"] == 0 and show(broker)["dead"] == 0
 
 
+def test_a_retry_of_all_letters_refuses_an_id(broker):
+    # Broken if a call that was meant for one letter retries them all, or a body without ids is refused.
+    job_id, _ = make_dead(broker, 2)
+    path = "/groups/g/retry-dead"
+    for query, body in (f"?id={job_id}", ""), ("", f"id={job_id}"), ("", json.dumps({"id": [job_id]})):
+        assert broker.http("POST", path + query, body).status == 400, (query, body)
+    assert broker.http("POST", path, "{}").json()["retried"] == 2
+
+
+def test_a_dead_job_is_found_by_its_reason_and_has_no_stamp_of_its_letter(broker):
+    [job_id] = make_dead(broker, 1)
+    [job] = list_jobs([broker], state="dead", contains="no server")
+    assert job == job_of(broker, job_id) and not job.keys() & {"lamport", "origin"}
+
+
+@pytest.mark.both_engines
+def test_a_job_is_dead_as_soon_as_its_last_failure_is_answered(cluster):
+    # Broken if a discard that follows at once finds the job leased or waiting, and changes nothing.
+    brokers = a, b = cluster.make(2)
+    make(a)
+    wait_group(b)
+    for i in range(20):
+        job_id = a.publish("t/a", "x")["id"]
+        fail(a, take(a)[0], final=1)
+        assert change(brokers[i % 2], "discard", job_id)[0]["was"] == "dead", i
+
+
 def test_each_job_names_its_own_worker_behind_a_proxy(broker):
     # Broken if a take renames the earlier leases of its connection.
     make(broker)
@@ -209,6 +236,7 @@ def test_bad_requests_are_refused_with_their_reasons(broker):
     for ids in "", "x", ",".join(f"0123456789abcdef-{i + 1}" for i in range(1001)):
         assert call(broker, "g/cancel", id=ids).status == 400
     assert [broker.http("GET", f"/groups/g/jobs/{i}").status for i in (other, UNKNOWN_ID, "x")] == [404, 404, 400]
+    assert "failed" in broker.http("GET", "/groups/g/jobs?state=failed").json()["detail"]
     assert broker.http("GET", "/groups/h/jobs").json()["code"] == "no_group"
     assert broker.http("GET", "/groups/g/cancel").status == 405
     assert broker.http("POST", "/groups/g/discard-dead", json.dumps({"id": other})).status == 400

@@ -140,8 +140,6 @@ SCENARIO(a_reason_outlasts_the_coordinator_and_a_discarded_letter_stays_discarde
     expect_text(ask(200, A, "POST /groups/g/retry-dead", "retried"), "0");
 }
 
-SCENARIOS_MAIN
-
 /* An id that a client carries faster than the brokers' link would be unknown at the other broker.
  */
 SCENARIO(an_id_is_found_before_its_message_is_announced)
@@ -155,3 +153,50 @@ SCENARIO(an_id_is_found_before_its_message_is_announced)
     }
     expect_http(404, B, "GET /messages/0123456789abcdef-1", "");
 }
+
+SCENARIO(a_job_is_dead_at_any_broker_as_soon_as_its_last_failure_is_answered)
+{
+    start_with_group("");
+    disk_set_slow(A, 100, 0);
+    disk_set_slow(B, 200, 0);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        const char *id = post(A, "job");
+        call(A, "fail", text_of("%s&final=1", take(A)));
+        expect_text(call(broker, "discard", id), "dead");
+    }
+}
+
+SCENARIO(answers_are_partial_for_as_long_as_a_member_is_missing)
+{
+    start_with_group("");
+    const char *id = post(A, "job");
+    expect_text(take(B), id);
+    net_isolate(1u << B);
+    world_run_for(60000);
+    expect_text(shown(A, id, "partial"), "true");
+    expect_text(ask(200, A, "GET /groups/g/jobs", "partial"), "true");
+    expect_text(ask(200, A, text_of("POST /groups/g/cancel?id=%s", id), "partial"), "true");
+    net_heal_all();
+    await_cluster();
+    expect_that(!strstr(body_of(expect_http(200, A, "GET /groups/g/rates", "")), "partial"));
+    stop_broker(B);
+    world_run_for(60000);
+    expect_text(ask(200, A, "GET /groups/g/rates", "partial"), "true");
+}
+
+SCENARIO(a_broker_that_is_not_ready_does_not_deny_a_job)
+{
+    start_with_group("");
+    disk_set_full(B, true);
+    post(A, "job");
+    world_run_for(SETTLE_MS);
+    const char *id = post(A, "job");
+    ask(503, B, "GET /readyz", "code");
+    expect_text(ask(200, B, "GET /groups/g/jobs", "partial"), "true");
+    expect_text(ask(200, B, "GET /groups/g/jobs?state=dead", "partial"), "true");
+    expect_text(ask(503, B, text_of("GET /groups/g/jobs/%s", id), "code"), "not_ready");
+    expect_text(ask(503, B, text_of("POST /groups/g/cancel?id=%s", id), "code"), "not_ready");
+    expect_text(ask(503, B, text_of("GET /messages/%s", id), "code"), "not_ready");
+}
+
+SCENARIOS_MAIN

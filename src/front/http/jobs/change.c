@@ -86,15 +86,17 @@ find_obstacle(const struct job_change *call, const struct group *g)
 {
     const struct job_search *s      = &call->search;
     const struct group      *ledger = group_ledger(g);
-    uint32_t                 jobs = 0, letters = 0;
+    uint32_t                 jobs = 0, waiting = 0, letters = 0;
     for (uint32_t i = 0; i < s->count; i++) {
         jobs += changes_job(call->verb, &s->job[i], g);
+        waiting += changes_job(call->verb, &s->job[i], g) && s->job[i].state == JOB_WAITING;
         letters += changes_letter(call->verb, &s->job[i], g);
     }
     const char *older = server_find_older_member(s->server, RELEASE_0_6_0);
     if (call->verb == JOB_RETRY && jobs > 0 && older)
         return (struct http_problem){409, "older_broker", older};
-    if (call->verb == JOB_CANCEL && jobs > 0 && !group_may_cancel(g, jobs))
+    /* The dispatcher has passed the jobs that have had an attempt, so they leave no entry. */
+    if (waiting > 0 && !group_may_cancel(g, waiting))
         return (struct http_problem){
             507, "too_many",
             "15,000 jobs are cancelled ahead of the workers, which is the limit: wait until the "
@@ -103,7 +105,7 @@ find_obstacle(const struct job_change *call, const struct group *g)
         return (struct http_problem){
             507, "too_many",
             "15,000 dead letters are retried or discarded ahead of older ones, which is the limit: "
-            "retry or discard the oldest ones first"};
+            "retry or discard all of the rest at once"};
     return (struct http_problem){0};
 }
 
@@ -134,6 +136,8 @@ on_change_spread(struct conn *c, const struct group_answers *answers)
     }
     render(&h->text, STR("]"));
     render_count(&h->text, "changed", count);
+    if (s->is_partial)
+        render(&h->text, STR(",\"partial\":true"));
     render(&h->text, STR("}\n"));
     http_reply_json(c, h, buf_str(&h->text));
 }

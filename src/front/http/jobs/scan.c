@@ -29,7 +29,8 @@ job_cut_message(const struct entry *e, size_t body_bytes)
 bool
 job_contains(const struct entry *e, struct str text)
 {
-    return text.n == 0 || str_holds(e->topic, text) || str_holds(e->body, text);
+    return text.n == 0 || str_holds(e->topic, text) || str_holds(e->body, text) ||
+           str_holds(letter_find_header(e->headers, STR("meta-dead-reason: ")), text);
 }
 
 struct mark

@@ -40,7 +40,8 @@ struct cut_message {
 };
 /* Returns a copy with at most `body_bytes` of the body, which ends between two characters. */
 struct cut_message job_cut_message(const struct entry *e, size_t body_bytes);
-/* Returns true if the topic or the body contains the text, which may be empty. */
+/* Returns true if the topic, the body or a letter's reason contains the text, which may be empty.
+ */
 bool job_contains(const struct entry *e, struct str text);
 /* Returns the id of the job in a dead letter, or that of the letter if it names none. */
 struct mark job_id_in_letter(const struct entry *letter);

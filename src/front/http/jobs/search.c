@@ -90,13 +90,14 @@ job_search_group(struct conn *c, const struct job_search *s)
 void
 job_reply_unknown(struct conn *c, struct mark id)
 {
-    char text[MARK_TEXT_BYTES], detail[200];
+    char text[MARK_TEXT_BYTES], detail[300];
     mark_text(id, text);
     snprintf(detail, sizeof detail,
              "this group has no job %s: check the id, and the name of the group. The message may "
-             "also have expired or been deleted",
+             "also have expired or been deleted. A delayed message is not a job yet: 'hearsay "
+             "delayed' lists and cancels those",
              text);
-    http_reply_problem(c, conn_state(c), 404, "no_job", detail);
+    http_message_reply_unknown(c, "no_job", detail);
 }
 
 /* ---- messages ---- */
@@ -163,8 +164,8 @@ on_leases_told(struct conn *c, const struct group_answers *answers)
     if (!g)
         return;
     buf_append(&s->leases, answers->text);
-    s->is_partial = answers->is_partial;
-    s->ends_at    = mono_after(server_now(s->server), PAGE_MS);
+    s->is_partial |= answers->is_partial;
+    s->ends_at = mono_after(server_now(s->server), PAGE_MS);
     list_known_jobs(s, g);
     continue_search(c, SEARCH_BY_ID);
 }
@@ -323,7 +324,7 @@ static void
 ask_about_attempts(struct conn *c, struct job_search *s, const struct group *g)
 {
     struct buf question = {0};
-    buf_append(&question, STR(GROUP_ASK_ATTEMPTS));
+    buf_append(&question, is_page(s) ? STR(GROUP_ASK_ATTEMPTS) : STR(GROUP_ASK_OUTCOMES));
     for (uint32_t i = 0; i < GROUP_ASKED_JOBS_MAX && s->asked_count < s->count; i++)
         group_ask_about_job(&question, s->job[s->asked_count++].id);
     server_ask_about_jobs(c, g, buf_str(&question), on_attempts_told);
@@ -459,6 +460,7 @@ job_search_start(struct conn *c, struct job_search *s, const struct group *g)
     s->server     = conn_server(c);
     s->group      = group_id(g);
     s->generation = group_generation(g);
+    s->is_partial = http_message_may_be_stale(s->server);
     continue_search(c, SEARCH_LEASES);
     return ERR_OK;
 }

@@ -59,7 +59,7 @@ struct job_search {
     uint32_t    count;
     struct buf  letters; /* an array of struct open_letter */
     bool        has_more;
-    bool        is_partial; /* a broker has not told its leases */
+    bool        is_partial; /* a broker has not told its leases, or this one is not ready */
     struct wall asked_at;   /* the times in the attempts count from here */
 
     struct server *server; /* NULL until the search has begun */

@@ -15,24 +15,25 @@ enum { LISTED_BODY_BYTES = 4 << 10, SHOWN_BODY_BYTES = 256 << 10 };
 enum { STATE, LIMIT, PAGE, CONTAINS };
 static const struct http_param rows[] = {
     /* The first words are in the order of enum job_state. */
-    [STATE] = HTTP_PARAM("state", CHOICE, "the state of the wanted jobs; unfinished by default",
-                         .schema = "'waiting'|'leased'|'retrying'|'dead'|'settled'|'unfinished'",
-                         .preset = JOB_STATES, .is_single = true, .has_near_misses = true),
-    [LIMIT] = HTTP_PARAM("limit", NUMBER, "the most jobs", .min = 1, .max = JOBS_AT_ONCE_MAX,
-                         .preset = 100),
-    [PAGE]  = HTTP_PARAM("page", TEXT, HTTP_FROM_HELP),
-    [CONTAINS] =
-        HTTP_PARAM("contains", SPACED, "only jobs whose topic or body has this text", .max = 256),
+    [STATE]    = HTTP_PARAM("state", CHOICE, "the state of the wanted jobs; unfinished by default",
+                            .schema = "'waiting'|'leased'|'retrying'|'dead'|'settled'|'unfinished'",
+                            .preset = JOB_STATES, .is_single = true, .has_near_misses = true),
+    [LIMIT]    = HTTP_PARAM("limit", NUMBER, "the most jobs", .min = 1, .max = JOBS_AT_ONCE_MAX,
+                            .preset = 100),
+    [PAGE]     = HTTP_PARAM("page", TEXT, HTTP_FROM_HELP),
+    [CONTAINS] = HTTP_PARAM(
+        "contains", SPACED,
+        "only jobs with this text in the topic, the body or a dead one's reason", .max = 256),
 };
 const struct http_params http_jobs_params = {HTTP_ROWS(rows)};
 
 /* ---- one job as JSON ---- */
 
+/* Continues the object of the message that `out` ends with. */
 static void
-begin_job(const struct entry *e, size_t whole_bytes, struct buf *out)
+reopen_message(const struct entry *e, size_t whole_bytes, struct buf *out)
 {
-    render_message(out, e, STR(""));
-    out->n--; /* reopen the object */
+    out->n--;
     if (whole_bytes > e->body.n)
         render_count(out, "whole_bytes", whole_bytes);
 }
@@ -60,7 +61,8 @@ render_letter(const struct cut_message *m, struct buf *out)
     job.headers = buf_str(&headers);
     find_earlier_job(job.headers, &job.mark, &job.wall);
     job.mark = job_id_in_letter(letter);
-    begin_job(&job, m->whole_bytes, out);
+    render_message_without_stamp(out, &job); /* a letter does not keep that of its job */
+    reopen_message(&job, m->whole_bytes, out);
     if (str_to_u64(letter_find_header(letter->headers, STR("meta-dead-attempts: ")), &attempts))
         render_count(out, "attempt", attempts);
     render_string(out, "reason", letter_find_header(letter->headers, STR("meta-dead-reason: ")));
@@ -108,7 +110,8 @@ render_job(const struct job_search *s, const struct job *job, struct buf *out)
     if (job->is_letter) {
         render_letter(&job->message, out);
     } else {
-        begin_job(&job->message.entry, job->message.whole_bytes, out);
+        render_message(out, &job->message.entry, STR(""));
+        reopen_message(&job->message.entry, job->message.whole_bytes, out);
         if (job->state != JOB_DEAD && job->state != JOB_SETTLED)
             render_attempts(s, job, out);
         if (find_earlier_job(job->message.entry.headers, &earlier, &(struct wall){0})) {

@@ -354,19 +354,20 @@ static const struct api_field group_defined[] = {
     {"new", "boolean", "false if the group existed before"},
     {"only_topic?", "string",
      "the group's one filter, if the request's further topics were ignored"},
+    {"dead_letters_of?", "string", "the group whose dead letters this new group keeps track of"},
     {0},
 };
 
 #define JOB_STATE "'waiting'|'leased'|'retrying'|'dead'|'settled'"
-#define PARTIAL_HELP "present if a reachable broker has not answered, or runs 0.5.0 or earlier"
+#define PARTIAL_HELP "present if a member is missing, late, not ready, or runs 0.5.0 or earlier"
 
 static const struct api_field job[] = {
     {"id", "string", ""},
     {"state", JOB_STATE, "a settled job is finished, cancelled, discarded, sent back or skipped"},
     {"topic", "string", ""},
     {"time", "time", "when the job was published"},
-    {"lamport", "integer", "the Lamport time of the job, or of its dead letter"},
-    {"origin", "string", "the broker that accepted the job, or its dead letter"},
+    {"lamport?", "integer", "the Lamport time; a job from a dead letter has none"},
+    {"origin?", "string", "the broker that accepted the job; likewise"},
     {"type?", "string", "the Content-Type of the body"},
     {"encoding?", "string", "how the body is compressed"},
     {"meta?", "pairs", "names and values that were published with the job"},
@@ -410,6 +411,7 @@ static const struct api_field job_change[] = {
 static const struct api_field jobs_changed[] = {
     {"jobs", "JobChange[]", "in the order of the request"},
     {"changed", "integer", "how many of them have changed"},
+    {"partial?", "boolean", PARTIAL_HELP},
     {0},
 };
 

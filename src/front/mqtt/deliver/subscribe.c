@@ -2,6 +2,7 @@
  *
  * All filters of a client, except for shared ones, form one subscription at the server.  So the
  * client receives a message once, however many of its filters match. */
+#include "front/groups.h"
 #include "front/mqtt/deliver/subscribe.h"
 
 #include "base/mem.h"
@@ -142,6 +143,8 @@ filter_refusal(const struct conn *c, struct str text, bool *is_shared)
     /* A member of a share must be allowed to read everything that matches, because a message that
      * it may not read would be lost to all members. */
     bool may = *is_shared ? conn_may_join_share(c, filter) : conn_may_subscribe(c, filter);
+    if (may && *is_shared && server_has_group(conn_server(c), name, filter))
+        may = server_may_work_for_group(c, groups_find(server_groups(conn_server(c)), name));
     return may && !str_starts(filter, STR("$hearsay/")) ? 0 : MQTT_NOT_AUTHORIZED;
 }
 
