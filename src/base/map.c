@@ -5,9 +5,10 @@
 #include <stdlib.h>
 
 enum {
-    CAP_MIN     = 16,
-    AT_ONCE_MAX = 16384, /* slots; a larger table moves little by little */
-    STEPS       = 8,     /* with each value added: it has moved long before the next one is full */
+    CAP_MIN      = 16,
+    AT_ONCE_MAX  = 16384, /* slots; a larger table moves little by little */
+    STEPS        = 8,     /* with each value added: it has moved long before the next one is full */
+    SPARSE_PARTS = 8,
 };
 
 /* Below `next` it is empty. */
@@ -194,6 +195,25 @@ map_remove(struct map *m, uint64_t hash, const void *value)
         take_out(&m->table, hash, value) || (m->old && take_out(&m->old->table, hash, value));
     CHECK(was_there);
     m->count--;
+}
+
+void
+map_shrink(struct map *m)
+{
+    if (m->table.cap <= CAP_MIN || m->count >= m->table.cap / SPARSE_PARTS)
+        return;
+    if (m->old)
+        move_some(m, SIZE_MAX);
+    struct map small = {.table.cap = CAP_MIN, .count = m->count};
+    while (small.table.cap < 2 * m->count)
+        small.table.cap *= 2;
+    small.table.slot = calloc(small.table.cap, sizeof *small.table.slot);
+    CHECK(small.table.slot);
+    for (size_t i = 0; i < m->table.cap; i++)
+        if (m->table.slot[i].value)
+            place(&small.table, m->table.slot[i].hash, m->table.slot[i].value);
+    map_fini(m);
+    *m = small;
 }
 
 void *

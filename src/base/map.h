@@ -43,6 +43,9 @@ void map_prefetch_value(const struct map *m, uint64_t hash, size_t bytes);
 void map_add(struct map *m, uint64_t hash, void *value);
 /* Removes exactly this pointer; it must be there. */
 void map_remove(struct map *m, uint64_t hash, const void *value);
+/* If less than an eighth of the table is used, moves all values to a smaller one at once.  Not
+ * during a walk. */
+void map_shrink(struct map *m);
 /* Walk all: start with *at = 0; NULL at the end.  Do not add or remove meanwhile. */
 void *map_next(const struct map *m, size_t *at);
 

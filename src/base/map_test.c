@@ -144,6 +144,30 @@ a_table_moves_on_without_new_values(void **state)
     map_fini(&m);
 }
 
+/* Broken if a map keeps its largest table for ever, or loses values when it shrinks. */
+static void
+a_sparse_table_shrinks(void **state)
+{
+    (void)state;
+    static char value[50000];
+    struct map  m     = {0};
+    size_t      count = 0, left = 100;
+    for (; !m.old; count++)
+        map_add(&m, count * 7919, &value[count]);
+    size_t cap = m.table.cap;
+    map_shrink(&m);
+    assert_int_equal(m.table.cap, cap);
+    for (size_t i = left; i < count; i++)
+        map_remove(&m, i * 7919, &value[i]);
+    map_shrink(&m);
+    assert_true(m.table.cap == 256 && m.count == left && !m.old);
+    for (size_t i = left; i < count; i++)
+        map_add(&m, i * 7919, &value[i]);
+    for (size_t i = 0; i < count; i++)
+        assert_ptr_equal(map_get(&m, i * 7919), &value[i]);
+    map_fini(&m);
+}
+
 static void
 finds_by_the_hash_alone(void **state)
 {
@@ -166,6 +190,7 @@ main(void)
         cmocka_unit_test(large_ones_move_little_by_little),
         cmocka_unit_test(empty_ones_hold_nothing),
         cmocka_unit_test(a_table_moves_on_without_new_values),
+        cmocka_unit_test(a_sparse_table_shrinks),
         cmocka_unit_test(finds_by_the_hash_alone),
     };
     return cmocka_run_group_tests_name("map", test, NULL, NULL);

@@ -208,6 +208,17 @@ find_known(const struct keys *k, const struct key *key)
     return value ? row_at(k, (uint64_t)(uintptr_t)value - 1) : NULL;
 }
 
+static void
+resize_ring(struct keys *k, size_t cap)
+{
+    struct keys old = *k;
+    k->cap          = cap;
+    k->row          = mem_new(k->cap * sizeof *k->row);
+    for (uint64_t i = k->first; i < k->next; i++)
+        *row_at(k, i) = *row_at(&old, i);
+    mem_free(old.row);
+}
+
 /* The first message with a key counts. A row that arrived late from another broker can expire
  * before it reaches the front of the ring. A new message with the same key then reuses that row,
  * which keeps its entry number, so that entries are still deleted in order. */
@@ -224,16 +235,22 @@ remember_key(struct keys *k, const struct key_row *row, struct wall now)
         return;
     if (k->next - k->first == KEYS_MAX)
         forget_first(k);
-    if (k->next - k->first == k->cap) {
-        struct keys old = *k;
-        k->cap          = k->cap > 0 ? 2 * k->cap : RING_FIRST;
-        k->row          = mem_new(k->cap * sizeof *k->row);
-        for (uint64_t i = k->first; i < k->next; i++)
-            *row_at(k, i) = *row_at(&old, i);
-        mem_free(old.row);
-    }
+    if (k->next - k->first == k->cap)
+        resize_ring(k, k->cap > 0 ? 2 * k->cap : RING_FIRST);
     *row_at(k, k->next) = *row;
     map_add(&k->known, hash_of(&row->key), map_value_of(k->next++));
+}
+
+void
+keys_tick(struct keys *k, struct wall now)
+{
+    forget_old(k, now);
+    size_t cap = k->cap;
+    while (cap > RING_FIRST && k->next - k->first < cap / 4)
+        cap /= 2;
+    if (cap < k->cap)
+        resize_ring(k, cap);
+    map_shrink(&k->known);
 }
 
 enum err

@@ -89,6 +89,9 @@ struct str keys_prepend(struct keys *k, const struct key *key, struct str header
  * not reserved until keys_begin(). */
 MUST_USE enum err keys_find(struct keys *k, const struct key *key, struct wall now,
                             struct key_row *row);
+/* Forgets expired keys, and frees their memory, which is up to 44 MiB. Call it now and then, since
+ * no further publish with a key may come. */
+void keys_tick(struct keys *k, struct wall now);
 /* Marks a key as in flight, until keys_on_stored() or keys_fail(). Call it when keys_find() has
  * returned NOTFOUND and core has accepted a client's publish, but not for a live message. Without
  * this call, a key is still remembered once its message is on disk. The key must not be in flight

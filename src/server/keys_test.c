@@ -269,6 +269,28 @@ row_numbers_may_exceed_32_bits(void **state)
     keys_free(k);
 }
 
+/* Broken if expired keys keep their memory, or if a younger key is lost when it is freed. */
+static void
+expired_keys_free_their_memory(void **state)
+{
+    const struct wall later = {now.ms + 1}, next_day = {now.ms + KEY_MS};
+    const struct key  young = key("young", "body");
+    struct keys      *k     = keys_new();
+    struct key_row    row;
+    char              text[16];
+    (void)state;
+    for (unsigned i = 0; i < 5000; i++) {
+        snprintf(text, sizeof text, "%u", i);
+        store(k, text, 10 + i, now);
+    }
+    store(k, "young", 9000, later);
+    keys_tick(k, next_day);
+    assert_true(k->cap <= 64 && k->known.table.cap <= 64);
+    assert_int_equal(keys_find(k, &young, next_day, &row), ERR_OK);
+    assert_int_equal(row.mark.seq, 9000);
+    keys_free(k);
+}
+
 /* Broken if an upgrade forgets the keys that schema 5 has saved. */
 static void
 an_entry_of_schema_5_is_restored(void **state)
@@ -299,6 +321,7 @@ main(void)
         cmocka_unit_test(what_is_no_key_is_left_alone),
         cmocka_unit_test(notes_bring_them_back),
         cmocka_unit_test(the_oldest_make_room),
+        cmocka_unit_test(expired_keys_free_their_memory),
         cmocka_unit_test(row_numbers_may_exceed_32_bits),
         cmocka_unit_test(a_message_from_a_peer_counts_while_it_is_written),
     };

@@ -6,6 +6,7 @@
 #include "io/backup_mark.h"
 #include "io/clock.h"
 #include "server/access/gate.h"
+#include "server/keys.h"
 #include "server/peers/peers.h"
 
 enum {
@@ -379,6 +380,7 @@ server_on_tend(void *ctx)
     server_review_disk(s);
     server_tick_tls(s);
     key_secret_review(s);
+    keys_tick(s->keys, server_wall(s));
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);

@@ -10,6 +10,7 @@
 #include "store/topics/store_retained.h"
 
 #include "base/trace.h"
+#include "io/portable.h"
 #include "store/store_turns.h"
 
 #include <stdio.h>
@@ -23,6 +24,7 @@ enum {
     TENDS_TO_SNAPSHOT = 5,
     TOPICS_PER_TEND   = 10000, /* under heavy load, this many topics add one tend */
     TENDS_MORE_MAX    = 25,
+    TRIM_SLOTS_MIN    = 32768, /* a smaller table of topics stands for too little memory */
     LSNS_TO_SNAPSHOT  = 100000,
     LSNS_TO_COUNT     = 300000, /* by then, commits write the topics' rows unasked */
     TENDS_LATE        = 2,      /* the commit of an interval may come so much later */
@@ -326,6 +328,17 @@ tend_time(struct store *s)
         time_tend(s, false);
 }
 
+/* The server trims the heap only in a second without commits, which a busy broker may never have.
+ */
+static void
+release_ended_topics(struct store *s)
+{
+    size_t slots = s->topics.by_name.table.cap;
+    map_shrink(&s->topics.by_name);
+    if (slots >= TRIM_SLOTS_MIN && s->topics.by_name.table.cap < slots)
+        portable_trim_heap();
+}
+
 static bool
 wants_truncation(const struct store *s)
 {
@@ -339,6 +352,7 @@ store_tend(struct store *s, bool idle)
     s->lsn_tended = s->lsn;
     s->commits    = 0;
     tend_counts(s, has_grown);
+    release_ended_topics(s);
     tend_time(s);
     retained_msgs_tick(s);
     record_table_tick(s);
