@@ -63,6 +63,11 @@ bench-bridge: $(BUILD)/hearsay $(BUILD)/bench/load/generator
 bench-delete: $(BUILD)/hearsay
 	bench/store/delete --build $(BUILD)
 
+#   make bench-results         the memory that a million expired results leave behind
+bench-results: $(BUILD)/hearsay
+	bench/store/results --build $(BUILD) $(BENCH)
+.PHONY: bench-results
+
 #   make bench-history         the last messages, ranges and series among 10 million messages
 bench-history: $(BUILD)/hearsay $(BUILD)/bench/store/history
 	bench/history/ranges --build $(BUILD)
@@ -129,6 +134,7 @@ bench-check bench-check-record: $(BUILD)/bench/instructions/paths
 #: make bench-house         what the devices of a house cost a small disk
 #: make bench-bridge        how fast a bridge is, and what its backlog and a hub take
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
+#: make bench-results       the memory that a million expired results leave behind
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
 #: make bench-readings      the size and the speed of the statistics, beside InfluxDB and VictoriaMetrics
 #: make bench-alarms        what alarms and republishing cost

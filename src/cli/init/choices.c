@@ -12,6 +12,7 @@
 static const struct option_row rows[] = {
     PLACE_ROWS,
     {"container", OPTION_FLAG, NULL, "", "create a self-contained folder for a container"},
+    {"for", OPTION_TEXT, NULL, "programs", "write settings for jobs and business data"},
     {"host", OPTION_TEXT, "localhost", "NAME", "name or address by which clients reach the broker"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's main port"},
     {"mqtt-port", OPTION_NUMBER, "1883", "N", "additional port for MQTT clients"},
@@ -32,11 +33,14 @@ static const struct command_line usage = {
                 "a data folder with the first administrator, and that user's secret. At a\n"
                 "terminal, it prompts for any setting that you have not given as an option. It\n"
                 "never overwrites a file.\n\n"
+                "With --for programs, the broker keeps no statistics, forgets topics that are no\n"
+                "longer used, and protects each work group from other users.\n\n"
                 "With --from-mosquitto, it imports listeners, certificates, users, rights and\n"
                 "bridges, and reports whether each directive is taken over, not needed, or\n"
                 "unsupported. The new broker allows no client or topic that Mosquitto refused.\n\n"
                 "Later, --add-tls turns on TLS, and 'hearsay invite' adds a second broker.",
     .examples = "  hearsay init --host broker.lan --tls\n"
+                "  hearsay init --for programs\n"
                 "  hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --dry-run\n"
                 "  sudo hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --service\n"
                 "  hearsay init --add-tls --alias mqtt.lan\n",
@@ -163,13 +167,18 @@ static bool
 check_options(const struct init_choices *c, const struct options *o)
 {
     if ((c->only_adds_tls &&
-         !check_absent(o, "from-mosquitto, port, mqtt-port, admin, container, dry-run",
+         !check_absent(o, "from-mosquitto, port, mqtt-port, admin, container, dry-run, for",
                        "--add-tls changes nothing else")) ||
         (c->mosquitto &&
          !check_absent(o, "mqtt-port",
                        "--from-mosquitto takes the ports of devices from the file")) ||
         (c->is_for_container && !check_absent(o, "service", "a container is not the service")))
         return false;
+    if (c->is_for_programs && strcmp(options_text(o, "for"), "programs") != 0) {
+        cli_sayf(o, "--for '%.80s': write --for programs, or leave the option out\n",
+                 options_text(o, "for"));
+        return false;
+    }
     /* Scripts have always got the exit code for wrong usage from this call. */
     if (c->mosquitto && options_is_typed(o, "tls") && access(c->mosquitto, F_OK) != 0 &&
         errno == ENOENT)
@@ -191,6 +200,7 @@ init_choices_read(struct init_choices *c, struct options *o, int argc, char **ar
     *c = (struct init_choices){
         .mosquitto        = options_text(o, "from-mosquitto"),
         .is_for_container = options_is_typed(o, "container") && options_flag(o, "container"),
+        .is_for_programs  = options_is_typed(o, "for"),
         .only_adds_tls    = options_is_typed(o, "add-tls") && options_flag(o, "add-tls"),
         .host             = "localhost",
         .port             = options_number(o, "port"),

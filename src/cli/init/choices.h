@@ -12,7 +12,7 @@ struct init_choices {
     const char         *mosquitto; /* the path of a mosquitto.conf, or NULL */
     char                host[CHOICE_BYTES], admin[CHOICE_BYTES];
     long                port, mqtt_port;
-    bool                has_tls, is_dry_run, is_for_container, only_adds_tls;
+    bool                has_tls, is_dry_run, is_for_container, is_for_programs, only_adds_tls;
 };
 
 /* Returns -1 if the command may go on.  Otherwise it has printed the help or an error, and returns

@@ -53,6 +53,26 @@ static const char history_options[] =
     "statistics = 10y\n"
     "# It also keeps every single number and short text, in about a byte each.\n"
     "readings = 10y\n\n";
+/* A topic stays as long as the log has a message of it, even an expired one.  So a shorter
+ * topic-retention would gain nothing.  A shorter retention would, but removes unfinished jobs. */
+static const char programs_options[] =
+    "# No statistics: they would keep the numbers and short strings of expired messages.\n"
+    "statistics = 0\n\n"
+    "# Messages, including unfinished jobs, are removed after this time.\n"
+    "retention = 30d\n"
+    "# An idle topic without a retained message is forgotten then, too. If your programs use\n"
+    "# millions of topics, shorten both times to save memory.\n"
+    "topic-retention = 30d\n\n"
+    "# Only a work group's creator and administrators may drop its jobs.\n"
+    "protect-groups = yes\n\n";
+
+static const char *
+options_for_purpose(const struct init_choices *c)
+{
+    if (c->is_for_programs)
+        return programs_options;
+    return program_parts.layers[0] ? history_options : "";
+}
 
 static void
 write_options(const struct setup *s, struct buf *out)
@@ -77,7 +97,7 @@ write_options(const struct setup *s, struct buf *out)
         "%s# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
         "reload-guard = yes\n\n",
         c->host, c->port, program_parts.layers[0] ? automation_options : "",
-        program_parts.layers[0] ? history_options : "");
+        options_for_purpose(c));
     if (is_host_out_of_reach(c))
         buf_sayf(out,
                  "# This machine takes its own name for a loopback address.\nbind = 0.0.0.0\n\n");
@@ -246,6 +266,12 @@ set_up_broker(struct init_choices *c, const struct translation *t)
     if (c->is_dry_run)
         print_dry_run(&s);
     bool ok = c->is_dry_run || install_broker(&s);
+    if (ok && options_for_purpose(c) == history_options) {
+        fflush(stdout);
+        fprintf(stderr, "\nThese settings keep the numbers and short strings of messages for 10 "
+                        "years, for charts.\nFor jobs and business data, use 'hearsay init --for "
+                        "programs' instead.\n");
+    }
     draft_fini(&s.config);
     return ok;
 }

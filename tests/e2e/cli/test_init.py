@@ -1,13 +1,15 @@
 """`hearsay init` sets up a broker that requires a login. The tests use the real ports, in a network of their own."""
 import json
 import os
+import re
 import subprocess
 import types
 
 import pytest
 
-from support import npm
-from support.cluster import BIN, clean_env, hearsay
+from support import groups, npm
+from support.clocks import DAY, Machine
+from support.cluster import BIN, clean_env, hearsay, wait_for
 from support.mqtt import V311, Client
 from support.terminal import Terminal
 from support.translation import start_broker
@@ -20,7 +22,7 @@ def test_the_printed_commands_work(cluster, tmp_path):
     # Broken if the new broker is open, a secret is readable by others, or a suggested command fails.
     folder = tmp_path / "my broker"
     done = hearsay("init", "--dir", folder, "--host", "127.0.0.2", "--tls", env={"HEARSAY_ENGINE": "jetstream"})
-    assert done.returncode == 0 and not done.stderr, done.stderr
+    assert done.returncode == 0 and "hearsay init --for programs" in done.stderr, done.stderr
     assert {"listen = 1883", "require-login = yes", "mqtt-queue-qos0 = no",
             "retention-bytes = 25%", "readings = 10y"} <= set((folder / "hearsay.conf").read_text().split("\n"))
     assert not [name for name in ("cluster.key", "admin.secret", "tls/ca.key") if (folder / name).stat().st_mode & 0o077]
@@ -49,8 +51,44 @@ def test_nothing_is_overwritten(tmp_path):
     for options in (("--host", "a\nrequire-login = no"), ("--host", "0.0.0.0"), ("--admin", "../a"), ("--port", "0"),
                     ("--admin", "anonymous"), ("--from-mosquitto", "old.conf", "--tls"), ("--alias", "a"),
                     ("--from-mosquitto", "old.conf", "--mqtt-port", "1"), ("--service", "--dir", "a"), ("--service", "--container"),
-                    ("--add-tls", "--port", "1"), ("--tls", "--alias", "a,b")):
+                    ("--add-tls", "--port", "1"), ("--for", "devices"), ("--for", ""), ("--add-tls", "--for", "programs"),
+                    ("--tls", "--alias", "a,b")):
         assert hearsay("init", *options, cwd=tmp_path).returncode == 2 and not os.listdir(tmp_path)
+
+
+def test_a_broker_for_programs_and_its_twin(cluster, tmp_path):
+    # Broken if either broker keeps statistics or lacks a setting, or if a variable chooses these settings.
+    wanted = {"statistics = 0", "retention = 30d", "topic-retention = 30d", "protect-groups = yes"}
+    plain = hearsay("init", "--dry-run", env={"HEARSAY_FOR": "programs"})
+    assert not wanted & set(plain.stdout.split("\n")) and "--for" not in plain.stdout
+    first, second = tmp_path / "first", tmp_path / "second"
+    done = hearsay("init", "--for", "programs", "--dir", first)
+    assert (done.returncode, done.stderr) == (0, "")
+    broker = start_broker(cluster, first)
+    assert hearsay("join", "--dir", second, stdin=hearsay("invite", "localhost:3100", cwd=first).stdout).returncode == 0
+    for folder in first, second:
+        text = (folder / "hearsay.conf").read_text()
+        assert wanted <= set(text.split("\n")) and "\nreadings" not in text
+    assert not (first / "data/statistics.db").exists() and "warning" not in broker.stderr()
+
+
+def test_a_broker_for_programs_forgets_only_expired_results(cluster, tmp_path):
+    # Broken if the topic of an expired result stays, or an unexpired value or an unfinished job goes with it.
+    assert hearsay("init", "--for", "programs", cwd=tmp_path).returncode == 0
+    text = re.sub(r"(require-login|cluster-key|data) = .*", "", (tmp_path / "hearsay.conf").read_text())
+    (tmp_path / "open.conf").write_text(text)
+    clock = Machine(tmp_path)
+    broker = cluster.add(3000, args=["--config", str(tmp_path / "open.conf"), "--sync-interval", "0"], env=clock.env).start()
+    groups.make(broker, topic="jobs/%23")
+    for topic, expiry in (("results/old", "1d"), ("results/young", "90d"), ("config", None)):
+        broker.publish(topic, "x", headers={"Hearsay-Retain": "1", **({"Hearsay-Expire": expiry} if expiry else {})})
+    clock.sleep(2 * DAY)
+    wait_for(lambda: broker.sqlite("SELECT count(*) FROM standing") == ["2"], 30, "the result to be erased")
+    broker.publish("jobs/1", "waits for 29 days")
+    clock.sleep(29 * DAY)
+    wait_for(lambda: b"results/old" not in broker.http("GET", "/topics").body, 30, "the topic to end")
+    assert {m["topic"] for m in broker.http("GET", "/retained/%23").json()["messages"]} == {"results/young", "config"}
+    assert [job["topic"] for job in groups.take(broker)] == ["jobs/1"]
 
 
 def test_questions_at_a_terminal(tmp_path):
