@@ -8,10 +8,8 @@
 static bool
 wants_sender(const struct config_topics *topics, struct str topic)
 {
-    for (uint32_t i = topics->has_senders ? topics->count : 0; i-- > 0;)
-        if (filter_match(topics->rule[i].filter, topic))
-            return topics->rule[i].has_sender && !topic_is_internal(topic);
-    return false;
+    const struct topic_rule *rule = topics->has_senders ? config_topics_find(topics, topic) : NULL;
+    return rule && rule->has_sender && !topic_is_internal(topic);
 }
 
 struct str

@@ -12,6 +12,7 @@
 #include "core/types/vector.h"
 #include "core/unstored.h"
 #include "front/access.h"
+#include "front/cloudevents.h"
 #include "front/drain.h"
 #include "front/inquiry.h"
 #include "front/sender.h"
@@ -123,15 +124,34 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
     return e;
 }
 
-static enum err
-publish_with_sender(struct conn *c, const struct publish_args *args, const struct asker *who)
+struct str
+server_convert_event(const struct server *s, struct str topic, struct str headers, struct buf *room)
 {
-    struct publish_args named = *args;
-    if (args->will_of == 0) /* a will may be that of an earlier connection, with another login */
-        named.headers = sender_add(c, args->topic, args->headers);
-    if (named.headers.n > HEADERS_BYTES_MAX)
-        return ERR_LIMIT;
-    return c->server->engine->publish(c->server, c, &named, who);
+    const struct config_topics *topics = &s->config->topics;
+    const struct topic_rule *rule = topics->has_events ? config_topics_find(topics, topic) : NULL;
+    bool                     is_wanted = rule && rule->has_events && !topic_is_internal(topic);
+    return is_wanted && cloudevents_convert(headers, room) ? buf_str(room) : headers;
+}
+
+/* Adds the headers that the topic's rule asks for.  `c` is NULL for the broker's own publish. */
+static enum err
+publish_by_rule(struct server *s, struct conn *c, const struct publish_args *args,
+                const struct asker *who)
+{
+    struct publish_args ruled = *args;
+    struct buf          room  = {0};
+    /* A will may be that of an earlier connection, with another login. */
+    bool has_publisher = c && args->will_of == 0;
+    if (has_publisher)
+        ruled.headers = sender_add(c, args->topic, args->headers);
+    /* If nobody can be told that an event is too long, it keeps its one form and is not lost. */
+    struct str event = server_convert_event(s, args->topic, ruled.headers, &room);
+    if ((has_publisher && !args->is_bridged) || event.n + KEY_LINE_BYTES <= HEADERS_BYTES_MAX)
+        ruled.headers = event;
+    enum err e = c && ruled.headers.n > HEADERS_BYTES_MAX ? ERR_LIMIT
+                                                          : s->engine->publish(s, c, &ruled, who);
+    buf_fini(&room);
+    return e;
 }
 
 enum err
@@ -150,8 +170,9 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
         return ERR_BUSY;
     size_t             bytes = args->topic.n + args->headers.n + args->body.n;
     const struct asker who   = {pool_handle(c), ref, is_long, came};
-    enum err           e     = s->config->topics.has_senders ? publish_with_sender(c, args, &who)
-                                                             : s->engine->publish(s, c, args, &who);
+    enum err           e     = s->config->topics.has_senders || s->config->topics.has_events
+                                   ? publish_by_rule(s, c, args, &who)
+                                   : s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
         s->counters.publishes++;
         if (is_message)
@@ -176,7 +197,8 @@ enum err
 server_publish_own(struct server *s, const struct publish_args *args)
 {
     const struct asker nobody = {.came_us = (uint32_t)loop_turns(s->loop)->woke_us};
-    enum err           e      = s->engine->publish(s, NULL, args, &nobody);
+    enum err           e = s->config->topics.has_events ? publish_by_rule(s, NULL, args, &nobody)
+                                                        : s->engine->publish(s, NULL, args, &nobody);
     s->counters.publishes += e == ERR_OK;
     return e;
 }

@@ -160,6 +160,8 @@ struct topic_rule {
     bool       keeps_all;    /* the section says so, instead of leaving `keep` out */
     bool       has_sender;   /* see front/sender.h */
     bool       lacks_sender; /* the section says so, instead of leaving `sender` out */
+    bool       has_events;   /* `cloudevents = yes`: see front/cloudevents.h */
+    bool       lacks_events; /* the section says so, instead of leaving `cloudevents` out */
     bool       omits_lines;  /* `messages = no`: /write stores its lines as packed writes */
     bool       wants_lines;  /* the section says `messages = yes`, instead of leaving that out */
     uint32_t   expire_s;     /* of messages that do not say it themselves; 0: they never expire */

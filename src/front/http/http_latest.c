@@ -8,6 +8,9 @@
 #include "core/types/types_text.h"
 #include "front/http/http_feature.h"
 #include "front/render.h"
+#include "core/types/types_retained.h"
+#include "front/cloudevents.h"
+#include "front/context.h"
 #include "front/sender.h"
 #include "front/value_reads.h"
 
@@ -121,6 +124,17 @@ add_meta(struct buf *out, struct str headers)
     }
 }
 
+/* Gives the answer the form of an event in binary mode. */
+static void
+add_event_attributes(struct buf *out, struct str headers)
+{
+    for (struct str name, value; render_next_header(&headers, &name, &value);) {
+        struct str attribute = str_cut(name, STR("meta-").n, name.n);
+        if (str_starts(name, STR("meta-")) && context_kind_of(attribute, value) == CONTEXT_EVENT)
+            buf_sayf(out, "%.*s: %.*s\r\n", STR_ARG(attribute), STR_ARG(value));
+    }
+}
+
 static struct str
 stored(struct str headers, struct str wanted)
 {
@@ -158,6 +172,8 @@ answer(struct conn *c, struct http_conn *h, const struct entry *e)
     line(out, "Hearsay-Origin", origin_shown(e->origin));
     line(out, "Hearsay-Time", str_of(time));
     add_meta(out, e->headers);
+    if (headers_have_line(e->headers, STR(CLOUDEVENT_HEADER)))
+        add_event_attributes(out, e->headers);
     if (sender_find(e->headers).n > 0) {
         render(out, STR("Hearsay-Sender: "));
         CHECK(http_path_encode(out, sender_find(e->headers)) == ERR_OK);

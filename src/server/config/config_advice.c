@@ -123,6 +123,8 @@ advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t la
         buf_sayf(&lines, "%sthe time for statistics or readings", lines.n > 0 ? " and " : "");
     if (old->has_sender && !rule->has_sender && !rule->lacks_sender)
         buf_sayf(&lines, "%s'sender = yes'", lines.n > 0 ? " and " : "");
+    if (old->has_events && !rule->has_events && !rule->lacks_events)
+        buf_sayf(&lines, "%s'cloudevents = yes'", lines.n > 0 ? " and " : "");
     if (old->omits_lines && !rule->omits_lines && !rule->wants_lines)
         buf_sayf(&lines, "%s'messages = no'", lines.n > 0 ? " and " : "");
     if (lines.n > 0 && !is_overlap_taken(t, earlier, later))

@@ -113,6 +113,8 @@ list_rule(struct lister *l, const struct topic_rule *rule, int line)
         add_entry(l, STR("messages"), STR("no"));
     if (rule->has_sender)
         add_entry(l, STR("sender"), STR("yes"));
+    if (rule->has_events)
+        add_entry(l, STR("cloudevents"), STR("yes"));
     if (rule->readings_s > 0) {
         config_time_text(rule->readings_s * UINT64_C(1000), &l->value);
         add_value(l, "readings");

@@ -89,13 +89,19 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
             return "it must be yes or no";
         t->rule[number].lacks_sender = !t->rule[number].has_sender;
         t->has_senders |= t->rule[number].has_sender;
+    } else if (str_eq_nocase(str_of(name), STR("cloudevents"))) {
+        if (!text_to_flag(text, &t->rule[number].has_events))
+            return "it must be yes or no";
+        t->rule[number].lacks_events = !t->rule[number].has_events;
+        t->has_events |= t->rule[number].has_events;
     } else if (str_eq_nocase(str_of(name), STR("messages"))) {
         if (!text_to_flag(text, &t->rule[number].wants_lines))
             return "it must be yes or no";
         t->rule[number].omits_lines = !t->rule[number].wants_lines;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
         return "the settings of a topic are store, keep, retention and expire, and statistics, "
-               "readings, time-field, time-zone, stale-after, counter, messages and sender";
+               "readings, time-field, time-zone, stale-after, counter, messages, sender and "
+               "cloudevents";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }
@@ -125,6 +131,7 @@ config_topics_keep(struct config_topics *t, uint32_t index, const struct topic_r
     t->rule[index] = *rule;
     t->line[index] = 0;
     t->has_senders |= rule->has_sender;
+    t->has_events |= rule->has_events;
     t->count++;
     size_t bytes = 0;
     for (uint32_t i = 0; i < t->count; i++)
@@ -134,6 +141,15 @@ config_topics_keep(struct config_topics *t, uint32_t index, const struct topic_r
         t->rule[i].filter = str_copy(&end, t->rule[i].filter);
     mem_free(t->text);
     t->text = text;
+}
+
+const struct topic_rule *
+config_topics_find(const struct config_topics *t, struct str topic)
+{
+    for (uint32_t i = t->count; i-- > 0;)
+        if (filter_match(t->rule[i].filter, topic))
+            return &t->rule[i];
+    return NULL;
 }
 
 void

@@ -17,6 +17,7 @@ struct config_topics {
     uint32_t           count;
     uint8_t           *text;        /* the filters */
     bool               has_senders; /* false: no rule has `sender = yes` */
+    bool               has_events;  /* false: no rule has `cloudevents = yes` */
 };
 
 void config_topics_init(struct config_topics *t, size_t file_bytes);
@@ -29,6 +30,8 @@ const char *config_topics_line(struct config_topics *t, uint32_t number, const c
 void config_topics_settle(struct config_topics *t);
 /* Inserts a copy of the rule at `index`.  There must be fewer than TOPIC_RULES_MAX. */
 void config_topics_keep(struct config_topics *t, uint32_t index, const struct topic_rule *rule);
-void config_topics_free(struct config_topics *t);
+/* Returns the last rule that matches the topic, or NULL. */
+const struct topic_rule *config_topics_find(const struct config_topics *t, struct str topic);
+void                     config_topics_free(struct config_topics *t);
 
 #endif

@@ -29,6 +29,7 @@
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/cluster.h"
+#include "front/cloudevents.h"
 #include "front/sender.h"
 #include "front/take.h"
 #include "front/users.h"
@@ -344,13 +345,16 @@ enum err
 server_publish_later(struct conn *c, const struct publish_args *args, struct wall due, uint64_t ref)
 {
     char       key[KEY_BYTES], user[USER_LINE_BYTES] = "";
-    struct buf line, body;
+    struct buf line, body, event = {0};
     if (!conn_may_publish(c, args->topic))
         return ERR_DENIED;
-    const struct str headers = sender_add(c, args->topic, args->headers);
+    struct str headers = sender_add(c, args->topic, args->headers);
+    headers            = server_convert_event(c->server, args->topic, headers, &event);
     write_sender(c, headers, user);
-    if (headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
+    if (headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX) {
+        buf_fini(&event);
         return ERR_LIMIT;
+    }
     buf_init(&line, 0);
     buf_init(&body, 0);
     format_key(make_id(c->server->dispatch.delays), key);
@@ -367,6 +371,7 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
     enum err                  e      = server_publish(c, &record, ref);
     buf_fini(&line);
     buf_fini(&body);
+    buf_fini(&event);
     return e;
 }
 

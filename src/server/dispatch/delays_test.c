@@ -2,6 +2,7 @@
 #include "server/server_private.h"
 
 #include "core/types/types_record.h"
+#include "front/cloudevents.h"
 #include "front/sender.h"
 #include "front/access.h"
 #include "front/delays.h"
@@ -94,6 +95,13 @@ struct str
 sender_add(const struct conn *c, struct str topic, struct str headers)
 {
     (void)c, (void)topic;
+    return headers;
+}
+
+struct str
+server_convert_event(const struct server *s, struct str topic, struct str headers, struct buf *room)
+{
+    (void)s, (void)topic, (void)room;
     return headers;
 }
 

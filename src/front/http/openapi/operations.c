@@ -80,8 +80,10 @@ static const struct api_answer lines_answers[] = {
 };
 
 static const struct api_answer latest_answers[] = {
-    {"200", "the body, with its type and Hearsay-Meta-* headers", API_CONTENT({"*/*", "bytes"}),
-     latest_headers},
+    {"200",
+     "the body, with its type, Hearsay-Meta-* headers, and the ce-* headers of a converted "
+     "CloudEvent",
+     API_CONTENT({"*/*", "bytes"}), latest_headers},
     {"304", "there is no newer message", NULL, latest_headers},
     {0},
 };
