@@ -159,6 +159,82 @@ def test_an_outbox_has_each_effect_once(language, cluster, modules, launch, tmp_
     assert sorted(execute("ledger.db", "SELECT item FROM sales")) == sorted([*items, "apart", "last"])
 
 
+@pytest.fixture
+def recipe(packages, launch, tmp_path):
+    """Starts a recipe at some brokers, after replacing texts in it. Its output goes to the file `out`."""
+    link_modules(tmp_path, packages)
+    (tmp_path / "client.mjs").write_text(re.sub(r"\[.*\]", "process.argv.slice(2)", FILES["client.mjs"]))
+
+    def start(language, name, brokers, replacements={}):
+        is_python = language == "python"
+        text = source(f"examples/{name.replace('-', '_')}.py") if is_python else FILES[f"{name}.mjs"]
+        for old, new in replacements.items():
+            text = text.replace(old, new)
+        program = [PYTHON, "-c"] if is_python else ["node", "--input-type=module", "-e"]
+        urls = [broker.url() for broker in brokers]
+        with open(tmp_path / "out", "a") as out:
+            # Without a file, Node.js counts its arguments from one place earlier.
+            return launch(*program, text, *([] if is_python else [name]), *urls, stdout=out)
+
+    return start
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("language", ["python", "javascript"])
+def test_a_schedule_has_one_job_for_each_time(language, cluster, recipe, tmp_path):
+    # Broken if copies at different brokers double or skip a job, even while one of them is killed and restarted.
+    faster = {"PERIOD_S = 5": "PERIOD_S = 0.125", "PERIOD_MS = 5000": "PERIOD_MS = 125", '"5s"': '"1s"'}
+    brokers = cluster.make(3)
+    cluster.wait_linked()
+    groups.make(brokers[0], "cleanup", topic="jobs/cleanup", start="earliest", lease="1s")
+    groups.wait_group(*brokers, name="cleanup")
+
+    def read(topic):
+        return [message["body"] for message in brokers[0].read_all(topic)]
+
+    def read_runs():
+        return re.findall(r"\d{4}-\S+?(?:Z|\+00:00)", (tmp_path / "out").read_text())
+
+    def wait_for_more_runs():
+        count = len(read_runs())
+        wait_for(lambda: len(read_runs()) >= count + 8, 60, "further runs")
+
+    copies = [recipe(language, "schedule", [broker], faster) for broker in brokers]
+    wait_for(lambda: read("ticks/cleanup")[-1:] * 3 == read("ticks/cleanup")[-3:] != [], 60, "ticks of all copies")
+    wait_for_more_runs()
+    assert len(set(runs := read_runs())) == len(runs)
+    for number, broker in enumerate(brokers):
+        copies[number].kill()
+        wait_for_more_runs()
+        copies[number] = recipe(language, "schedule", [broker], faster)
+        wait_for_more_runs()
+    ticks = read("ticks/cleanup")
+    wait_for(lambda: set(ticks) <= set(read_runs()) & set(read("jobs/cleanup")), 60, "a run for each time")
+    jobs, runs = read("jobs/cleanup"), read_runs()
+    print(len(ticks), "ticks for", len(set(ticks)), "times")
+    assert len(jobs) == len(set(jobs)) and len(ticks) > len(set(ticks))
+    assert len(runs) - len(set(runs)) <= len(copies)  # a copy may be killed between its job and the "done"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("language", ["python", "javascript"])
+def test_waiting_for_a_result(language, cluster, recipe, tmp_path):
+    # Broken if a caller misses a result that comes after its broker has died or before it asks, or waits for ever.
+    left, right = cluster.make(2)
+    cluster.wait_linked()
+    assert recipe(language, "quote", [left], {"timeout=60": "timeout=0.2", "60_000": "200"}).wait(60) == 1
+    caller = recipe(language, "quote", [left, right])
+    wait_for(lambda: len(right.read_all("quotes")) == 2, 60, "the job")
+    left.kill()
+    recipe(language, "quote-worker", [right])
+    assert caller.wait(60) == 0
+    earlier = f"results/{right.read_all('quotes')[0]['id']}"
+    wait_for(lambda: right.read_all(earlier), 60, "the result of the first job")
+    by_id = {"results/{receipt.id}": earlier, "results/${id}": earlier}
+    assert recipe(language, "quote", [right], by_id).wait(60) == 0
+    assert (tmp_path / "out").read_text() == "3.5\n3.5\n"
+
+
 INTERRUPTED = {
     "blocking": """
 import contextlib, hearsay, sqlite3, sys, time
