@@ -1,5 +1,5 @@
 // Reaches the modules of Node.js without an import that a browser or a bundler would try to resolve.
-// index.cjs replaces this module with require().
+// load.cjs replaces this module with require().
 
 /** @type {{getBuiltinModule?: (name: string) => any} | undefined} */
 const host = /** @type {any} */ (globalThis).process;
