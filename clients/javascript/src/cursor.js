@@ -1,4 +1,5 @@
-// Merges cursors, because a publish has room for only one. The broker's src/codec/cursor.h describes their format.
+// Merges cursors, because a publish has room for only one, and tells which messages a cursor covers.
+// The broker's src/codec/cursor.h describes their format.
 
 import {fromBase64, toBase64} from "./wire.js";
 
@@ -21,6 +22,17 @@ export function mergeCursors(texts) {
       if (number > (merged.marks.get(stream) ?? -1n)) merged.marks.set(stream, number);
   }
   return encode(merged);
+}
+
+/**
+ * Returns the highest number that a cursor covers in each stream, whose name is written as in a message's id.
+ * @param {string} text @returns {Map<string, number> | undefined} nothing if the text is not a cursor
+ */
+export function decodeMarks(text) {
+  const toHex = (/** @type {string} */ stream) =>
+    Array.from(stream, byte => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
+  const marks = decode(text)?.marks;
+  return marks && new Map(Array.from(marks, ([stream, number]) => [toHex(stream), Number(number)]));
 }
 
 /** Returns nothing for a format that this client does not know. @param {string} text @returns {Cursor | undefined} */

@@ -27,6 +27,7 @@ const OPTIONS = {
   "request()": ["timeout", "type", "meta", "signal"],
   "jobs()": ["state", "contains", "signal"],
   "createGroup()": [...GROUP, "signal"],
+  "createAdapter()": ["app", "acks", "bufferSize", "heartbeatInterval", "heartbeatTimeout", "onError"],
 };
 
 /** @type {Set<string>} */
