@@ -188,11 +188,9 @@ export class Channel {
     if (typeof sender !== "string" || !Number.isInteger(number) || !Array.isArray(messages) || !stored.id)
       throw new TypeError("the message is not from an adapter: let nothing else publish to this topic");
     const key = `${sender}-${number}`;
-    const previous = this.#senders.get(sender)?.number;
-    if (previous !== undefined && number <= previous) return this.history.addCopy(key, stored.id);
-    if (previous === undefined && number > 1) this.history.raiseFloor(cursor, now());
-    if (previous !== undefined && number > previous + 1)
-      this.#onLoss(cursor, "a server's messages have not all arrived");
+    const previous = this.#senders.get(sender)?.number ?? 0;
+    if (number <= previous) return this.history.addCopy(key, stored.id);
+    if (number > previous + 1) this.#onLoss(cursor, "a server's messages have not all arrived");
     this.#senders.set(sender, {number, time: now()});
 
     const isOwn = sender === this.outbox.sender;

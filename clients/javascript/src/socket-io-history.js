@@ -9,6 +9,7 @@
 
 import {decodeMarks} from "./cursor.js";
 
+const EVERYONE = Symbol("the room of a broadcast that names none");
 const OFFSET = /^([\w-]{1,65536})(?:\.([\w-]{1,40})\.(\d{1,9}))?$/;
 
 /**
@@ -32,6 +33,7 @@ const OFFSET = /^([\w-]{1,65536})(?:\.([\w-]{1,40})\.(\d{1,9}))?$/;
  * @property {[room: string, joined: string][]} rooms "" stands for `began`
  * @property {[last: string, until: string][]} pauses after the event at `last`, the socket was sent none up to `until`
  *
+ * @typedef {{at: number, index: number, message: any}} Entry a message, its batch's place, and its place in that batch
  * @typedef {{marks: Map<string, number>, key?: string, index: number}} Position a parsed offset
  */
 
@@ -65,6 +67,12 @@ export class History {
   #characters = 0;
   /** @type {Map<string, {number: number, time: number}>} */
   #floor = new Map();
+  /**
+   * The messages of the first #indexedCount batches, by namespace and room. Only a recovery builds this index.
+   * @type {Map<string, Map<unknown, Entry[]>>}
+   */
+  #index = new Map();
+  #indexedCount = 0;
   #keepMs;
   #charactersMax;
 
@@ -106,6 +114,8 @@ export class History {
       count++;
     }
     this.#batches.splice(0, count);
+    this.#index.clear();
+    this.#indexedCount = 0;
     // Cursors forget a stream in the end. By now, the marks of later batches refuse the offsets that this one did.
     for (const [stream, mark] of this.#floor) if (mark.time < time - 2 * this.#keepMs) this.#floor.delete(stream);
   }
@@ -123,33 +133,65 @@ export class History {
     const rooms = new Map(session.rooms);
     /** @type {Map<string, Position | undefined>} */
     const positions = new Map();
-    const locate = (/** @type {string} */ text) =>
-      positions.get(text) ?? positions.set(text, parseOffset(text)).get(text) ?? began;
+    const locate = (text = "") => {
+      if (!positions.has(text)) positions.set(text, parseOffset(text));
+      return positions.get(text) ?? began;
+    };
     /** @type {{data: unknown[], offset: string}[]} */
     const events = [];
     let hasChangedRooms = false;
 
-    for (let at = Math.min(this.#findStart(seen), this.#findStart(saved)); at < this.#batches.length; at++) {
+    const start = Math.min(this.#findStart(seen), this.#findStart(saved));
+    for (const {at, index, message} of this.#findCandidates(session, start)) {
       const batch = this.#batches[at];
-      const [seenCount, savedCount] = [countCovered(seen, batch), countCovered(saved, batch)];
-      for (let index = Math.min(seenCount, savedCount); index < batch.messages.length; index++) {
-        const message = batch.messages[index];
-        if (message?.nsp !== session.nsp || index < (message.packet ? seenCount : savedCount)) continue;
-        const isAfter = (/** @type {string | undefined} */ joined) =>
-          joined !== undefined && index >= countCovered(joined ? locate(joined) : began, batch);
-        const isMember = (/** @type {string} */ room) => isAfter(rooms.get(room));
-        if (!(message.to.length > 0 ? message.to.some(isMember) : isAfter("")) || message.except.some(isMember))
-          continue;
+      const isAfter = (/** @type {Position} */ position) => index >= countCovered(position, batch);
+      const isMember = (/** @type {string} */ room) => rooms.has(room) && isAfter(locate(rooms.get(room)));
+      const isAddressed = message.to.length > 0 ? message.to.some(isMember) : isAfter(began);
+      if (!isAddressed || message.except.some(isMember) || !isAfter(message.packet ? seen : saved)) continue;
 
-        const here = `${batch.before}.${batch.key}.${index}`;
-        if (message.disconnects) return;
-        if (message.packet) events.push({data: message.packet.data, offset: here});
-        else hasChangedRooms = true;
-        for (const room of message.joins ?? []) if (!rooms.has(room)) rooms.set(room, here);
-        for (const room of message.leaves ?? []) rooms.delete(room);
-      }
+      const here = `${batch.before}.${batch.key}.${index}`;
+      if (message.disconnects) return;
+      if (message.packet) events.push({data: message.packet.data, offset: here});
+      else hasChangedRooms = true;
+      for (const room of message.joins ?? []) if (!rooms.has(room)) rooms.set(room, here);
+      for (const room of message.leaves ?? []) rooms.delete(room);
     }
     return {events, rooms: [...rooms], hasChangedRooms};
+  }
+
+  /**
+   * Returns the messages from this batch on that go to everyone, or to a room that the session has or may be given.
+   * @param {Session} session @param {number} start
+   */
+  #findCandidates({nsp, rooms}, start) {
+    this.#extendIndex();
+    const wanted = new Set([EVERYONE, ...rooms.map(([room]) => room)]);
+    /** @type {Set<Entry>} */
+    const found = new Set();
+    for (const room of wanted) {
+      const entries = this.#index.get(nsp)?.get(room) ?? [];
+      for (const entry of entries.slice(entries.findLastIndex(({at}) => at < start) + 1)) {
+        found.add(entry);
+        for (const joined of entry.message.joins ?? []) wanted.add(joined);
+      }
+    }
+    return [...found].sort((a, b) => a.at - b.at || a.index - b.index);
+  }
+
+  #extendIndex() {
+    for (; this.#indexedCount < this.#batches.length; this.#indexedCount++) {
+      const at = this.#indexedCount;
+      this.#batches[at].messages.forEach((message, index) => {
+        if (!message) return;
+        const entry = {at, index, message};
+        const byRoom = this.#index.get(message.nsp) ?? new Map();
+        this.#index.set(message.nsp, byRoom);
+        for (const room of message.to.length > 0 ? message.to : [EVERYONE]) {
+          if (!byRoom.has(room)) byRoom.set(room, []);
+          byRoom.get(room).push(entry);
+        }
+      });
+    }
   }
 
   /** @param {Position} position */
