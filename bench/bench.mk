@@ -95,6 +95,11 @@ bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
 bench-clients: $(BUILD)/hearsay
 	BROKER_BIN=$< bench/clients/run $(BENCH)
 
+#: make bench-socket-io     Socket.IO's broadcasts, beside its adapter for Redis Streams
+.PHONY: bench-socket-io
+bench-socket-io: $(BUILD)/hearsay
+	BROKER_BIN=$< bench/clients/socket-io $(BENCH)
+
 #   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)
 $(BUILD)/bench/jetstream/jetstream_load: $(BUILD)/bench/jetstream/jetstream_load.o $(call lib_of,server io core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
