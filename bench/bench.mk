@@ -95,6 +95,11 @@ bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
 bench-clients: $(BUILD)/hearsay
 	BROKER_BIN=$< bench/clients/run $(BENCH)
 
+#: make bench-celery        Celery on Hearsay, beside Celery on Redis
+.PHONY: bench-celery
+bench-celery: $(BUILD)/hearsay
+	BROKER_BIN=$< bench/clients/beside-celery $(BENCH)
+
 #   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)
 $(BUILD)/bench/jetstream/jetstream_load: $(BUILD)/bench/jetstream/jetstream_load.o $(call lib_of,server io core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)

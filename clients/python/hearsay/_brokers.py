@@ -37,6 +37,9 @@ ANSWER_KEYS = {
     "topic",
     "retried",
     "discarded",
+    "retained",
+    "delayed",
+    "admin",
 }
 
 
@@ -210,6 +213,7 @@ class Attempts:
             raise
         finally:
             exchange.close()
+        self.answer = exchange.answer
         if exchange.answer.status != 204 and not (lines and lines[0].keys() & ANSWER_KEYS):
             raise HearsayError("unavailable", "the answer is not from a broker")
         return lines[0] if lines else {}

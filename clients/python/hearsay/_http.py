@@ -13,6 +13,7 @@ HEAD_BYTES_MAX = 64 * 1024
 LINE_BYTES_MAX = 256 * 1024 * 1024  # holds the largest message, even if each of its bytes is escaped
 STATUS = re.compile(rb"http/1\.([01]) ([1-9]\d\d)\b")
 FIELDS = re.compile(rb"\n(content-length|content-type|transfer-encoding|connection):[ \t]*([^\r]*)")
+CURSOR = re.compile(rb"\nhearsay-cursor:[ \t]*([\w-]+)", re.IGNORECASE)
 ONE_LINE = re.compile(rb"([0-9a-f]{1,4})\r\n(\{.*\n)\r\n")  # a whole chunk
 decode_json = json.JSONDecoder().raw_decode
 
@@ -27,6 +28,7 @@ class Answer:
         self.is_problem = False  # the body is a broker's refusal
         self.is_done = False
         self.keeps_connection = False
+        self._head = b""
         self._has_body = has_body
         self._is_chunked = self._is_last_chunk = self._is_between_lines = False
         self._left: int | None = (
@@ -34,6 +36,12 @@ class Answer:
         )
         self._undecoded = b""
         self._unfinished = bytearray()
+
+    @property
+    def cursor(self) -> str | None:
+        """The cursor of a read that has found no message."""
+        match = CURSOR.search(self._head)
+        return match[1].decode() if match else None
 
     def feed(self, data: bytes) -> list[Line]:
         """Returns the JSON objects that these bytes complete. b"" is the end of the connection."""
@@ -54,7 +62,7 @@ class Answer:
                 self._keep_undecoded(data)
                 return []
             self._decode_head(head.lower())
-            data = rest
+            self._head, data = head, rest
         if not self._has_body:
             self.is_done = True
             return []

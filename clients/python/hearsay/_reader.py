@@ -9,6 +9,7 @@ from ._brokers import PATIENCE_S, PAUSE_S_MIN, Attempts, Brokers
 from ._causality import Causality, Cursor
 from ._errors import HearsayError
 from ._exchange import NDJSON, Call, Exchange
+from ._runtime import Scope
 from ._wire import Gap, Line, Message, Update, encode_form
 
 PING_S = 15  # a stream has a line at least this often
@@ -46,9 +47,11 @@ def refuse_gap(gap: Gap) -> None:
 class Stream:
     """An endless answer, which continues at any broker. It calls connect() for each connection."""
 
-    def __init__(self, brokers: Brokers, connect: Callable[[], Call], patience_s: float = PATIENCE_S) -> None:
-        self._brokers, self._connect = brokers, connect
-        self._attempts = Attempts(brokers)
+    def __init__(
+        self, brokers: Brokers, connect: Callable[[], Call], patience_s: float = PATIENCE_S, scope: Scope | None = None
+    ) -> None:
+        self._brokers, self._connect, self._scope = brokers, connect, scope or brokers.scope
+        self._attempts = Attempts(brokers, scope=scope)
         self._attempts.patience_s = patience_s
         self._exchange: Exchange | None = None
         self._older: set[int] = set()  # brokers that answer a watch with a page
@@ -78,7 +81,7 @@ class Stream:
             status = 503 if len(self._older) < len(brokers.routes) else None
             raise HearsayError("older_broker", "this broker is too old for watch(): upgrade it", status)
         if len(brokers.routes) > 1 and any("topic" not in line and "gap" not in line for line in lines):
-            if await brokers.leave_if_unready(brokers.scope, attempts.index, self._older):
+            if await brokers.leave_if_unready(self._scope, attempts.index, self._older):
                 return []
         if lines:
             self._older.discard(attempts.index)
@@ -90,7 +93,7 @@ class Stream:
         if exchange:
             self._brokers.streams.pop(exchange, None)
             exchange.link.close()
-            self._brokers.scope.wakers.pop(exchange, None)
+            self._scope.wakers.pop(exchange, None)
 
 
 class Follower:
@@ -103,13 +106,14 @@ class Follower:
         on_gap: OnGap = refuse_gap,
         on_progress: Callable[[str], object] | None = None,
         patience_s: float = PATIENCE_S,
+        scope: Scope | None = None,
         **start: object,
     ) -> None:
         check_filters(filter)
         self._filter, self._cursor, self._start = filter, cursor, start
         self._causality, self._name = causality, object()
         self._on_gap, self._on_progress = on_gap, on_progress
-        self._stream = Stream(brokers, self._connect, patience_s)
+        self._stream = Stream(brokers, self._connect, patience_s, scope)
         self.close = self._stream.close
 
     def _connect(self) -> Call:
