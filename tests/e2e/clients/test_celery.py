@@ -305,7 +305,7 @@ def test_a_final_state_stays(shop, cluster):
     backends = [shop.open(url_of(broker)).backend for broker in brokers]
     for id, (first, second) in enumerate([("SUCCESS", "RETRY"), ("FAILURE", "STARTED"), ("SUCCESS", "FAILURE")], 1):
         backends[0].store_result(str(id), KeyError() if first == "FAILURE" else 1, first)
-        backends[1].store_result(str(id), KeyError(), second)
+        backends[1].store_result(str(id), None if second == "STARTED" else KeyError(), second)
         cluster.wait_equal()
         assert [backend.get_state(str(id)) for backend in backends] == [first, first]
     backends[0].store_result("2", 1, "SUCCESS")
@@ -348,9 +348,9 @@ def test_the_users_of_the_guide_over_tls(shop, cluster, tmp_path):
     result = shop.celery.chord([app.tasks["echo"].s(1)] * 3, app.tasks["total"].s())()
     assert result.get(WAIT_S) == 3
     refused = importlib.import_module("hearsay").HearsayError
-    with pytest.raises(refused, match="may not"):
+    with pytest.raises(refused, match="right .* is missing"):
         app.control.revoke("any")
-    with pytest.raises(refused, match="may not"):
+    with pytest.raises(refused, match="right .* is missing"):
         shop.open(url("sender")).AsyncResult(result.id).get(WAIT_S)
     with pytest.raises(refused, match="password"):
         shop.open(url("web", "wrong")).send_task("echo")

@@ -62,7 +62,7 @@ CLEAR = (
 )
 GUIDE = "docs/guides/{}.md".format
 # Each of these pages has a test below, in test_bridges.py, in test_client_recipes.py or in test_socket_io.py.
-WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", *map(GUIDE, ["PYTHON", "JAVASCRIPT", "RECIPES", "WORKERS", "SOCKET-IO", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
+WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", *map(GUIDE, ["PYTHON", "JAVASCRIPT", "RECIPES", "WORKERS", "CELERY", "SOCKET-IO", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
 WITH_COMMANDS = [name for name in documents() if any(kind in ("run", "tree") for _, kind, _ in steps(name))]
 GO_PACKAGES = "/usr/share/gocode"
 
@@ -109,6 +109,14 @@ def test_the_program_of_the_readme(with_client, tmp_path):
         reader.write("first.py", re.search(r"```python\n(.*?)```", source("README.md"), re.S)[1])
         reader.start_broker("hearsay broker")
         reader.start("python3 first.py", "orders/new {'item': 'tea'}")
+
+
+@pytest.mark.long
+@pytest.mark.loopback_only
+def test_the_guide_for_celery(with_client, tmp_path):
+    # Broken if the three settings are not enough for a task and its result.
+    with Reader(tmp_path, with_client) as reader:
+        reader.follow(GUIDE("CELERY"))
 
 
 @pytest.fixture(scope="module")

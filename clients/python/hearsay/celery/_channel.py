@@ -1,11 +1,13 @@
 """A Kombu channel: the calls of AMQP that Celery makes, in terms of work groups and topics."""
 
 import base64
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from amqp.protocol import queue_declare_ok_t
+from celery import signals
 from kombu.exceptions import ChannelError
 from kombu.exceptions import ConnectionError as KombuConnectionError
 from kombu.transport import virtual
@@ -27,6 +29,13 @@ if TYPE_CHECKING:
 PREFETCH_MAX = 10_000  # a group has no more leases than this
 UNLIMITED_PREFETCH = 1000  # stands for a prefetch count of 0
 REQUEUE_S_MIN, REQUEUE_S_MAX = 0.05, 60
+
+worker_consumers: "weakref.WeakSet[Any]" = weakref.WeakSet()
+
+
+@signals.worker_ready.connect  # type: ignore[misc]
+def note_worker_consumer(sender: Any, **_: Any) -> None:
+    worker_consumers.add(sender)
 
 
 @contextmanager
@@ -279,6 +288,9 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         if not self.closed:
             for tag in list(self._by_tag):
                 self.basic_cancel(tag)
+            # Under gevent, Celery 5.2 closes the channel while the acknowledgements of the last tasks are still queued.
+            for consumer in list(worker_consumers) if self.unacked else ():
+                consumer.perform_pending_operations()
             self.basic_recover()
             for feed in self._feeds:
                 feed.join()

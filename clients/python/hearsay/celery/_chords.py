@@ -32,7 +32,7 @@ from .._blocking import Threaded, until_closed
 from .._errors import FinalFailure, HearsayError, log
 from .._wire import Draft, Job, Message
 from ._cluster import Cluster
-from ._leases import start_thread
+from ._threads import start_thread
 
 KEPT_S_MIN = 7 * 86400  # the first part has to last until the last one returns
 DECIDERS = 4  # the chords that one worker looks at together
@@ -180,7 +180,8 @@ class Decider:
 
     def _call_body(self, topic: str, task_ids: set[str]) -> None:
         self._app.set_current()
-        backend, parts = self._app.backend, {}
+        backend = self._app.backend
+        parts: dict[str, dict[str, Any]] = {}
         for messages, _ in self._cluster.read_pages(topic.removesuffix("parts") + "results"):
             for part in (backend.decode(message.body) for message in messages):
                 earlier = parts.get(str(part["id"]))

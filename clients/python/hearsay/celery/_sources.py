@@ -4,6 +4,7 @@ Each puts its messages into `waiting`, and calls wake(). The thread that drains 
 Celery's callbacks run where Celery expects them. A source that cannot go on leaves its reason in `error`.
 """
 
+import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import closing, suppress
@@ -17,7 +18,8 @@ from .._runtime import Scope
 from .._wire import Message
 from .._worker import GIVE_BACK
 from ._cluster import Cluster
-from ._leases import Bell, Lease, Leases, start_thread
+from ._leases import Lease, Leases
+from ._threads import Bell, NativeThread, start_thread
 
 SURPLUS_S = 0.5
 BROADCASTS_MAX = 1000  # further ones wait at the broker
@@ -31,13 +33,14 @@ class Feed:
     """
 
     def __init__(self, cluster: Cluster, leases: Leases, count_room: Callable[[], int], wake: Callable[[], None]):
-        self.leases, self.bell = leases, Bell()
+        self._thread = NativeThread(cluster)
+        self.leases, self.bell = leases, self._thread.bell
         self.waiting: deque[Lease] = deque()
         self.error: Exception | None = None
-        self._cluster, self._count_room, self._wake = cluster, count_room, wake
-        self._taker = Taker(cluster.session.brokers, leases.path, "", None, is_hurried=False)
+        self._cluster, self._count_room, self._wake = self._thread.cluster, count_room, wake
+        self._taker = Taker(self._cluster.session.brokers, leases.path, "", None, is_hurried=False)
         self._is_stopping = False
-        self._thread = start_thread(self._run)
+        self._thread.start(self._run)
 
     def stop(self) -> None:
         """The last take goes on, because the tasks of an aborted one would be lost until their leases end."""
@@ -52,7 +55,7 @@ class Feed:
         self._taker.scope.close()
 
     def has_ended(self) -> bool:
-        return not self._thread.is_alive()
+        return self._thread.has_ended
 
     def _run(self) -> None:
         try:
@@ -86,7 +89,7 @@ class Subscription:
     def __init__(self, cluster: Cluster, filters: list[str], cursor: str, wake: Callable[[], None]) -> None:
         self.waiting: deque[Message] = deque()
         self.error: Exception | None = None
-        self.bell = Bell()
+        self.bell = Bell(threading.Lock())
         self._cluster, self._wake, self._scope = cluster, wake, Scope()
         # No task depends on a broadcast, so the client's publishes need not carry this reader's cursor.
         brokers, causality = cluster.session.brokers, Causality()
