@@ -1,6 +1,7 @@
 #include "core/unstored_copies.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "core/broker_part.h"
 #include "core/log/batch.h"
 #include "core/log/stream_quota.h"
@@ -146,21 +147,6 @@ store_copy(struct broker *b, const struct stream *s, const struct retained_item 
         &(struct pending){.commit = {.kind = COMMIT_BATCH}, .batch = batch, .is_copy = true});
 }
 
-/* This is Shell's sort.  Core does not call qsort(), whose order of equal items differs by libc. */
-static void
-sort_items(const struct retained_item **at, uint32_t count)
-{
-    for (uint32_t gap = count; gap > 1;) {
-        gap = gap / 3 + 1;
-        for (uint32_t i = gap, k; i < count; i++) {
-            const struct retained_item *item = at[i];
-            for (k = i; k >= gap && compare_origins_and_stamps(&at[k - gap], &item) > 0; k -= gap)
-                at[k] = at[k - gap];
-            at[k] = item;
-        }
-    }
-}
-
 /* A broker that stops cannot wait until it has caught up, but only for its earlier copies. */
 static bool
 may_store(const struct broker *b)
@@ -179,7 +165,7 @@ unstored_copies_tick(struct broker *b)
         return;
     const struct retained_item **due = mem_new(u->retained.count * sizeof(struct retained_item *));
     uint32_t                     count = collect_due(b, due);
-    sort_items(due, count);
+    sort_array(due, count, sizeof(struct retained_item *), compare_origins_and_stamps);
     const struct stream *s = count > 0 ? obtain_stream(b, &due[0]->entry) : NULL;
     for (uint32_t i = 0; s && i < count && b->commits.carriers < COPIES_AT_ONCE_MAX; i++)
         if (can_follow(s, &due[i]->entry))

@@ -197,8 +197,9 @@ enum err
 server_publish_own(struct server *s, const struct publish_args *args)
 {
     const struct asker nobody = {.came_us = (uint32_t)loop_turns(s->loop)->woke_us};
-    enum err           e = s->config->topics.has_events ? publish_by_rule(s, NULL, args, &nobody)
-                                                        : s->engine->publish(s, NULL, args, &nobody);
+
+    enum err e = s->config->topics.has_events ? publish_by_rule(s, NULL, args, &nobody)
+                                              : s->engine->publish(s, NULL, args, &nobody);
     s->counters.publishes += e == ERR_OK;
     return e;
 }

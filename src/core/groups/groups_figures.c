@@ -226,7 +226,7 @@ begin_tally(struct group *g)
     merge_stored(g);
 }
 
-/* The tally goes on, because the stored backlog does not know of the other dispatcher's progress. */
+/* The tally goes on, because the stored backlog lacks the other dispatcher's progress. */
 void
 figures_count_anew(struct group *g)
 {

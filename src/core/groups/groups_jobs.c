@@ -1,8 +1,7 @@
 #include "core/groups/groups_jobs.h"
 
+#include "base/sort.h"
 #include "core/groups/groups_part.h"
-
-#include <stdlib.h>
 
 struct job_failure {
     struct list        in; /* in groups.failures */
@@ -83,7 +82,7 @@ group_copy_progress(const struct group *g, struct str leases, struct mono now,
     if (p->count == 0)
         return;
     p->at = buf_take(&all);
-    qsort(p->at, p->count, sizeof *p->at, compare_jobs);
+    sort_array(p->at, p->count, sizeof *p->at, compare_jobs);
     merge_repeated_jobs(p);
 }
 
@@ -98,10 +97,17 @@ group_progress_fini(struct group_progress *p)
 enum job_state
 group_progress_state(const struct group_progress *p, struct mark m)
 {
-    const struct job_progress wanted = {.mark = m}, *found = NULL;
-    if (p->count > 0)
-        found = bsearch(&wanted, p->at, p->count, sizeof *p->at, compare_jobs);
-    return found ? found->state : vector_has(&p->seen, m) ? JOB_SETTLED : JOB_WAITING;
+    for (size_t low = 0, high = p->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        int    order  = mark_compare(p->at[middle].mark, m);
+        if (order == 0)
+            return p->at[middle].state;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return vector_has(&p->seen, m) ? JOB_SETTLED : JOB_WAITING;
 }
 
 const struct vector *

@@ -2,12 +2,12 @@
  *
  * All filters of a client, except for shared ones, form one subscription at the server.  So the
  * client receives a message once, however many of its filters match. */
-#include "front/groups.h"
 #include "front/mqtt/deliver/subscribe.h"
 
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/groups.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/deliver/deliver.h"
