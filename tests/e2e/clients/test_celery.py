@@ -123,8 +123,10 @@ def test_an_application_runs_unchanged(pool, shop, broker):
     assert (echo.s(6) | divide.s(4)).delay().get(WAIT_S) == 1.5
     assert shop.celery.group([echo.s(n) for n in range(40)])().get(WAIT_S) == list(range(40))
     assert shop.celery.chord([echo.s(n) for n in range(40)], echo.s())().get(WAIT_S) == list(range(40))
-    with pytest.raises(shop.celery.exceptions.ChordError, match="ZeroDivisionError"):
-        shop.celery.chord([echo.s(1), divide.s(1, 0)], total.s())().get(WAIT_S)
+    failed = shop.celery.chord([echo.s(1, 0.1), divide.s(1, 0)], total.s())()
+    with pytest.raises(ZeroDivisionError):
+        failed.get(WAIT_S)
+    assert isinstance(failed.get(WAIT_S, propagate=False), shop.celery.exceptions.ChordError)
     with pytest.raises(ZeroDivisionError):
         (divide.s(1, 0) | echo.s()).delay().get(WAIT_S)
     seen = []

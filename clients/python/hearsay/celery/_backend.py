@@ -197,6 +197,8 @@ class Backend(BaseBackend):  # type: ignore[misc]
         self._ensure_not_eager()
         for _, meta in self.get_many([result.id], timeout, **options):
             result._maybe_set_cache(meta)
+            if meta["status"] != states.SUCCESS and options.get("on_interval"):
+                options["on_interval"]()  # as on Redis, a failed chord raises the exception of its part
         return result.maybe_throw(propagate=propagate, callback=callback)
 
     # ---- chords ----
