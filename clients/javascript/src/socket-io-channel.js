@@ -8,12 +8,12 @@
 
 /** @import * as api from "./api.js" */
 /** @import {HearsayAdapter, Settings} from "./socket-io.js" */
-/** @import {Session} from "./socket-io-history.js" */
+/** @import {Position, Session} from "./socket-io-history.js" */
 // @ts-ignore: the package is an optional peer, which the type check does not install
 import {MessageType} from "socket.io-adapter";
 import {HearsayError} from "./errors.js";
 import {sleep} from "./scope.js";
-import {hasReached, History, parseId, parseOffset} from "./socket-io-history.js";
+import {coversMessage, hasReached, History, parseId, parseOffset} from "./socket-io-history.js";
 import {decodeMessage, encodeMessage, Outbox, RETRY_MS} from "./socket-io-outbox.js";
 import {now, Timer} from "./time.js";
 
@@ -42,6 +42,8 @@ export class Channel {
   /** The position up to which this server has delivered. */
   offset = "";
   #cursor = "";
+  /** The batch that this server is delivering, and the place in it. */
+  #current = {key: "", ids: [parseId("")], index: 0};
   #heardAt = now();
   isCurrent = false;
   #stop = new AbortController();
@@ -111,6 +113,18 @@ export class Channel {
     return expires > now() && session?.state !== "ended" ? session : undefined;
   }
 
+  /** Returns true if this server has received the position, and all before it. @param {Position} position */
+  hasReached(position) {
+    const [, sender, number] = /^(.*)-(\d+)$/.exec(position.key ?? "") ?? [];
+    const hasBatch = !sender || (this.#senders.get(sender)?.number ?? 0) >= Number(number);
+    return hasBatch && hasReached(this.#cursor, position);
+  }
+
+  /** Returns true if the message that is being delivered came before the position. @param {Position} position */
+  isDeliveringBefore(position) {
+    return coversMessage(position, this.#current, this.#current.index);
+  }
+
   #takeChanged() {
     const texts = [];
     for (const describe of this.#changed.values()) {
@@ -119,7 +133,7 @@ export class Channel {
         texts.push(encodeMessage({session}));
       } catch (cause) {
         this.settings.report(
-          new Error(`the socket ${session.sid} cannot recover, because its data is not JSON`, {cause}),
+          new HearsayError("not_json", `the socket ${session.sid} cannot recover: its data is not JSON`, {cause}),
         );
         texts.push(encodeMessage({session: {...session, data: undefined, state: "ended"}}));
       }
@@ -155,7 +169,8 @@ export class Channel {
     try {
       step();
     } catch (cause) {
-      this.settings.report(new Error(`cannot handle a message of "${this.settings.topic}"`, {cause}));
+      const problem = `a listener has thrown, or a message of "${this.settings.topic}" is invalid`;
+      this.settings.report(new HearsayError("not_handled", problem, {cause}));
     }
   }
 
@@ -199,13 +214,14 @@ export class Channel {
       for (const [name, adapter] of this.adapters) this.#introducePeers(adapter, name);
     }
     const time = this.isCurrent ? now() : now() - Math.max(0, Date.now() - stored.time.getTime());
-    const before = this.#cursor;
+    const [before, ids] = [this.#cursor, [parseId(stored.id)]];
     /** @type {unknown[]} */
     const kept = [];
     messages.forEach((value, index) =>
       this.#reportErrors(() => {
         const message = decodeMessage(value);
         this.offset = `${before}.${key}.${index}`;
+        this.#current = {key, ids, index};
         if (message.sync) return void (isOwn && this.#syncs.get(message.sync)?.(true));
         if (message.session) return this.#onSession(message.session, time);
         if (this.settings.recoveryMs) kept[index] = extractForRecovery(message);
@@ -214,7 +230,7 @@ export class Channel {
       }),
     );
     if (this.settings.recoveryMs)
-      this.history.add({key, ids: [parseId(stored.id)], before, time, characters: stored.text.length, messages: kept});
+      this.history.add({key, ids, before, time, characters: stored.text.length, messages: kept});
   }
 
   /** @param {Session} session @param {number} time */

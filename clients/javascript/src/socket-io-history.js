@@ -32,6 +32,7 @@ const OFFSET = /^([\w-]{1,65536})(?:\.([\w-]{1,40})\.(\d{1,9}))?$/;
  * @property {string} saved the offset at which this record was true
  * @property {[room: string, joined: string][]} rooms "" stands for `began`
  * @property {[last: string, until: string][]} pauses after the event at `last`, the socket was sent none up to `until`
+ * @property {string[]} leads the offsets with which the browser came to a server that lacked some of its events
  *
  * @typedef {{at: number, index: number, message: any}} Entry a message, its batch's place, and its place in that batch
  * @typedef {{marks: Map<string, number>, key?: string, index: number}} Position a parsed offset
@@ -55,10 +56,15 @@ function coversCursor({marks}, cursor) {
   return [...(decodeMarks(cursor) ?? [])].every(([stream, number]) => (marks.get(stream) ?? 0) >= number);
 }
 
-/** Returns how many messages of the batch are at or before the position. @param {Position} position @param {Batch} batch */
+/** Returns how many messages of the batch are at or before the position. @param {Position} position @param {Pick<Batch, "key" | "ids">} batch */
 function countCovered({marks, key, index}, batch) {
   if (batch.ids.some(({stream, number}) => (marks.get(stream) ?? 0) >= number)) return Infinity;
   return key === batch.key ? index + 1 : 0;
+}
+
+/** @param {Position} position @param {Pick<Batch, "key" | "ids">} batch @param {number} index */
+export function coversMessage(position, batch, index) {
+  return index < countCovered(position, batch);
 }
 
 export class History {
@@ -144,15 +150,15 @@ export class History {
     const start = Math.min(this.#findStart(seen), this.#findStart(saved));
     for (const {at, index, message} of this.#findCandidates(session, start)) {
       const batch = this.#batches[at];
-      const isAfter = (/** @type {Position} */ position) => index >= countCovered(position, batch);
+      const isAfter = (/** @type {Position} */ position) => !coversMessage(position, batch, index);
       const isMember = (/** @type {string} */ room) => rooms.has(room) && isAfter(locate(rooms.get(room)));
       const isAddressed = message.to.length > 0 ? message.to.some(isMember) : isAfter(began);
       if (!isAddressed || message.except.some(isMember) || !isAfter(message.packet ? seen : saved)) continue;
 
       const here = `${batch.before}.${batch.key}.${index}`;
       if (message.disconnects) return;
-      if (message.packet) events.push({data: message.packet.data, offset: here});
-      else hasChangedRooms = true;
+      if (!message.packet) hasChangedRooms = true;
+      else if (session.leads.map(locate).every(isAfter)) events.push({data: message.packet.data, offset: here});
       for (const room of message.joins ?? []) if (!rooms.has(room)) rooms.set(room, here);
       for (const room of message.leaves ?? []) rooms.delete(room);
     }

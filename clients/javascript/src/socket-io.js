@@ -8,11 +8,13 @@
 
 /** @import * as api from "./api.js" */
 /** @import {AdapterOptions} from "./socket-io-api.js" */
-/** @import {Session} from "./socket-io-history.js" */
+/** @import {Position, Session} from "./socket-io-history.js" */
 // @ts-ignore: the package is an optional peer, which the type check does not install
 import {Adapter, ClusterAdapterWithHeartbeat, MessageType} from "socket.io-adapter";
+import {HearsayError} from "./errors.js";
 import {warnOfUnknown} from "./options.js";
 import {Channel, EMITTER, EVENT, isRecoverable} from "./socket-io-channel.js";
+import {parseOffset} from "./socket-io-history.js";
 import {checkTimeout, Timer} from "./time.js";
 import {randomId} from "./wire.js";
 
@@ -22,6 +24,7 @@ const OUTAGE_MS = 60_000; // messages last this much longer than a recovery need
 const CLOCK_SKEW_MS = 10_000;
 const REQUEST_MS = 5000; // as in Socket.IO
 const PAUSES_MAX = 4;
+const LEADS_MAX = 4;
 
 /**
  * @typedef {ReturnType<typeof deriveSettings>} Settings
@@ -107,6 +110,8 @@ export class HearsayAdapter extends BaseAdapter {
   #isClosed = false;
   /** By socket id. @type {Map<string, Held>} */
   #held = new Map();
+  /** The sockets that have had events which this server still lacks, as after a partition. @type {Map<string, Position[]>} */
+  #leading = new Map();
   /** The restored sessions whose sockets are in a middleware. @type {Map<string, {session: Session, offset: string, events: {data: unknown[], offset: string}[]}>} */
   #restoring = new Map();
   /** The broadcasts that wait for acknowledgements. @type {Map<string, {packet: any, onCount: Function, onAck: Function, timer: Timer}>} */
@@ -154,7 +159,8 @@ export class HearsayAdapter extends BaseAdapter {
     try {
       this.#send(type, data);
     } catch (cause) {
-      this.#channel.settings.report(new Error("cannot send a value that is not JSON to the other servers", {cause}));
+      const problem = "cannot send a value that is not JSON to the other servers";
+      this.#channel.settings.report(new HearsayError("not_json", problem, {cause}));
     }
     return "";
   }
@@ -239,6 +245,8 @@ export class HearsayAdapter extends BaseAdapter {
     if (type === MessageType.BROADCAST && (!data.requestId || uid === this.uid)) {
       const {rooms, except, flags} = data.opts;
       const target = {rooms: new Set(rooms), except: new Set(except), flags};
+      for (const [id, leads] of this.#leading)
+        if (leads.some(lead => this.#channel.isDeliveringBefore(lead))) target.except.add(id);
       if (!data.requestId) return this.#emit(data.packet, target);
       const {packet = {}, onCount = () => {}, onAck = () => {}} = request ?? {};
       super.broadcastWithAck(data.packet, {...target, flags: {...flags, local: true}}, onCount, onAck);
@@ -326,7 +334,8 @@ export class HearsayAdapter extends BaseAdapter {
     const missed = channel.history.findMissed(session, offset);
     if (!missed) return null;
     const {rooms, events} = missed;
-    this.#restoring.set(session.sid, {session: {...session, rooms, saved: channel.offset}, offset, events});
+    const leads = this.#findUnreached([offset]).length ? [...session.leads, offset].slice(-LEADS_MAX) : session.leads;
+    this.#restoring.set(session.sid, {session: {...session, rooms, leads, saved: channel.offset}, offset, events});
     // The events follow when the socket connects, so a socket that a middleware refuses gets none.
     return {sid: session.sid, pid, rooms: rooms.map(([room]) => room), data: session.data, missedPackets: []};
   }
@@ -343,7 +352,7 @@ export class HearsayAdapter extends BaseAdapter {
     const events = [...(restored?.events ?? []), ...(meanwhile?.events ?? [])];
     for (const {data, offset} of events) socket.packet({type: EVENT, data: [...data, offset]});
     const last = events.at(-1)?.offset ?? restored?.offset ?? "";
-    const {began = offset, epoch = 0, pauses = [], rooms = []} = restored?.session ?? {};
+    const {began = offset, epoch = 0, pauses = [], leads = [], rooms = []} = restored?.session ?? {};
     /** @type {Held["session"]} */
     const session = {
       nsp: this.nsp.name,
@@ -355,6 +364,7 @@ export class HearsayAdapter extends BaseAdapter {
       began,
       saved: offset,
       pauses,
+      leads,
     };
     /** @type {Held} */
     const held = {socket, session, rooms: new Map(), last, lastAtRefresh: ""};
@@ -362,6 +372,19 @@ export class HearsayAdapter extends BaseAdapter {
     for (const room of socket.rooms) held.rooms.set(room, joined.get(room) ?? this.#markJoin(held));
     this.#notePause(held);
     this.#held.set(sid, held);
+    this.#noteLeads(held);
+  }
+
+  /** @param {string[]} offsets */
+  #findUnreached(offsets) {
+    return offsets.flatMap(offset => parseOffset(offset) ?? []).filter(lead => !this.#channel.hasReached(lead));
+  }
+
+  /** @param {Held} held */
+  #noteLeads({session}) {
+    const leads = this.#findUnreached(session.leads);
+    if (leads.length > 0) this.#leading.set(session.sid, leads);
+    else this.#leading.delete(session.sid);
   }
 
   /** @param {Held} held */
@@ -380,7 +403,7 @@ export class HearsayAdapter extends BaseAdapter {
     const {session, socket, rooms} = held;
     this.#channel.saveSoon(held, () => {
       if (session.state === "connected") session.saved = this.#channel.offset;
-      if (session.state === "ended") return {...session, rooms: [], pauses: []};
+      if (session.state === "ended") return {...session, rooms: [], pauses: [], leads: []};
       return {...session, data: socket.data, rooms: [...rooms]};
     });
   }
@@ -390,6 +413,7 @@ export class HearsayAdapter extends BaseAdapter {
     const held = this.#held.get(id);
     if (!held) return;
     this.#held.delete(id);
+    this.#leading.delete(id);
     this.#notePause(held);
     Object.assign(held.session, {state, saved: this.#channel.offset});
     this.#save(held);
@@ -399,6 +423,7 @@ export class HearsayAdapter extends BaseAdapter {
     for (const held of this.#held.values()) {
       if (held.last === held.lastAtRefresh) this.#notePause(held);
       held.lastAtRefresh = held.last;
+      this.#noteLeads(held);
       this.#save(held);
     }
   }

@@ -378,7 +378,7 @@ def test_bad_input(start, cluster):
         b.sockets.sockets.get(ann.id).data.big = 1n;
         await drop(ann, b);
         assert(!(await reconnect(ann, b)));
-        assert.match(b.errors[4], /its data is not JSON/);
+        equal(b.errors[4], "not_json");
         """
     )
 
@@ -453,6 +453,60 @@ def test_many_sockets_move_from_a_killed_server(start, brokers):
         });
         """
     )
+
+
+@pytest.mark.long
+def test_a_socket_that_changes_sides_gets_each_event_once(start, cluster):
+    # Broken if the events of its first side are sent again when the partition heals, or at a later recovery.
+    left, right = cluster.make(2, relays=True)
+    cluster.wait_linked()
+    node = start(left, right)
+    node(
+        """
+        [a, b] = await serveAll(2, index => ({brokers: urls[index], adapter: {acks: 1}, ...recovery}));
+        sockets = [await connect(a), await connect(a)];
+        await settle(a);
+        await until(async () => (await b.fetchSockets()).length === 2);
+        """
+    )
+    for relay in cluster.relays:
+        relay.cut()
+    node(
+        """
+        a.emit("e", "had");
+        await collect(a, ...sockets);
+        for (const socket of sockets) await drop(socket, a);
+        a.emit("e", "missed");
+        b.emit("e", "other side");
+        assert((await Promise.all(sockets.map(socket => reconnect(socket, b)))).every(Boolean));
+        equal(await collect(b, ...sockets), [["other side"], ["other side"]]);
+        await drop(sockets[1], b);
+        """
+    )
+    for relay in cluster.relays:
+        relay.heal()
+    cluster.wait_equal(60)
+    node('equal([await reconnect(sockets[1], b), await collect(b, ...sockets)], [true, [["missed"], ["missed"]]])')
+
+
+@pytest.mark.long
+def test_a_program_that_only_emits(start, broker, folder):
+    # Broken if the recipe of the guide loses the event of a namespace, or keeps the process alive.
+    node = start(broker)
+    node('io = await serve(); ann = await connect(io, {nsp: "/admin"})')
+    program = f"""
+        import {{createServer}} from "node:http";
+        import {{Client}} from "hearsay-client";
+        import {{createAdapter}} from "hearsay-client/socket.io";
+        import {{Server}} from "socket.io";
+        const io = new Server(createServer(), {{adapter: createAdapter(new Client("{broker.url()}"))}});
+        io.of("/admin").emit("e", 1);
+        await io.close();
+    """
+    for ending in "", "process.exit()":
+        command = ["node", "--input-type=module", "-e", program + ending]
+        subprocess.run(command, cwd=folder, env=environment(folder), check=True, timeout=60)
+    node("equal(await collect(io, ann), [[1, 1]])")
 
 
 @pytest.mark.long
