@@ -29,6 +29,8 @@ struct server;
  * empty and have no limit. */
 bool cloudevents_convert(struct str headers, struct buf *out);
 
+/* Returns true if the topic has `cloudevents = yes`. */
+bool server_converts_events(const struct server *s, struct str topic);
 /* Returns `headers`, or their conversion in the empty buffer `room` if the topic asks for it. */
 struct str server_convert_event(const struct server *s, struct str topic, struct str headers,
                                 struct buf *room);

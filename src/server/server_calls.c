@@ -124,13 +124,19 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
     return e;
 }
 
-struct str
-server_convert_event(const struct server *s, struct str topic, struct str headers, struct buf *room)
+bool
+server_converts_events(const struct server *s, struct str topic)
 {
     const struct config_topics *topics = &s->config->topics;
     const struct topic_rule *rule = topics->has_events ? config_topics_find(topics, topic) : NULL;
-    bool                     is_wanted = rule && rule->has_events && !topic_is_internal(topic);
-    return is_wanted && cloudevents_convert(headers, room) ? buf_str(room) : headers;
+    return rule && rule->has_events && !topic_is_internal(topic);
+}
+
+struct str
+server_convert_event(const struct server *s, struct str topic, struct str headers, struct buf *room)
+{
+    bool is_converted = server_converts_events(s, topic) && cloudevents_convert(headers, room);
+    return is_converted ? buf_str(room) : headers;
 }
 
 /* Adds the headers that the topic's rule asks for.  `c` is NULL for the broker's own publish. */

@@ -254,3 +254,23 @@ http_options_add_headers(const struct http_headers *headers, bool is_message,
     return fits ? FINE
                 : refuse_headers("Content-Type and Hearsay-Meta-* are longer than 16 KiB together");
 }
+
+struct http_problem
+http_options_check_event(const struct http_headers *headers, struct str lines)
+{
+    struct buf name     = {0};
+    bool       is_whole = true;
+    for (uint32_t i = 0; is_whole && i < headers->count; i++) {
+        if (context_kind_of(headers->at[i].name, headers->at[i].value) != CONTEXT_EVENT)
+            continue;
+        buf_reset(&name);
+        render(&name, STR("meta-"));
+        add_lower_case(&name, headers->at[i].name);
+        is_whole = has_line(lines, buf_str(&name));
+    }
+    buf_fini(&name);
+    return is_whole ? FINE
+                    : (struct http_problem){431, "head_too_large",
+                                            "the event's attributes do not fit: keep them within "
+                                            "4 KiB, or use structured mode"};
+}

@@ -30,6 +30,8 @@ struct http_problem http_options_read(const struct http_request *r, struct publi
  *       lines that the caller will append with publish_options_write(). */
 struct http_problem http_options_add_headers(const struct http_headers *headers, bool is_message,
                                              const struct publish_options *o, struct buf *out);
+/* Refuses a CloudEvent if http_options_add_headers() has left an attribute out of `lines`. */
+struct http_problem http_options_check_event(const struct http_headers *headers, struct str lines);
 
 /* Appends the name of each header in base/publish.def, followed by ", ", for the answer to a CORS
  * preflight.  The Hearsay-Meta-* headers are not listed at all, because clients choose their

@@ -8,6 +8,7 @@
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/cloudevents.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_options.h"
 #include "front/render.h"
@@ -46,6 +47,8 @@ read_request(const struct conn *c, struct http_conn *h, const struct http_ask *a
                                     ask->body.n, &r->due);
     if (!p.status)
         p = http_options_add_headers(&ask->request->headers, true, &r->options, &h->text);
+    if (!p.status && server_converts_events(conn_server(c), r->topic))
+        p = http_options_check_event(&ask->request->headers, buf_str(&h->text));
     if (!p.status)
         publish_options_write(&r->options, &h->text);
     return p;

@@ -155,6 +155,9 @@ def test_an_event_that_does_not_fit_is_refused_unless_it_is_a_will(cluster):
     for delay in ({}, {"Hearsay-Delay": "1h"}):
         answer = broker.http("POST", "/topics/t/a", "x", {**prefixed(REQUIRED), "ce-long": "x" * 7500, **delay})
         assert answer.status // 100 == 4 and b"16 KiB" in answer.body, answer
+    for size in 8130, 9000:  # beyond the room for headers that travel unasked
+        event = {"ce-long": "x" * size, **prefixed(REQUIRED)}
+        assert [broker.http("POST", f"/topics/{topic}", "x", event).status for topic in ("t/a", "$other")] == [431, 201]
     for topic, size in (("t/fits", 4000), ("t/long", 6000)):
         pairs = [*REQUIRED.items(), ("long", "x" * size)]
         will = {"topic": f"{topic}/will", "payload": "x", "properties": properties("WILLMESSAGE", UserProperty=pairs)}
