@@ -17,7 +17,11 @@ async def tick(client: hearsay.AsyncClient) -> None:
     while True:
         due = (time.time() // PERIOD_S + 1) * PERIOD_S
         await asyncio.sleep(due - time.time())
-        await client.publish("ticks/cleanup", datetime.fromtimestamp(due, timezone.utc).isoformat())
+        text = datetime.fromtimestamp(due, timezone.utc).isoformat(timespec="milliseconds")
+        try:
+            await client.publish("ticks/cleanup", text.replace("+00:00", "Z"))  # as in the recipe for JavaScript
+        except hearsay.HearsayError as error:
+            print(error, file=sys.stderr)
 
 
 async def clean_up(job: hearsay.Job) -> None:

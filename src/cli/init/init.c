@@ -208,6 +208,11 @@ print_next_steps(struct setup *s)
                "To copy the retained messages, run Mosquitto once more, at port 1884, and then:\n"
                "  %shearsay import --from mqtt://127.0.0.1:1884 --data %s" INIT_DATA "\n",
                sudo, dir, sudo, dir);
+    else if (c->is_for_programs)
+        printf("Add a user for each program; the command prints the program's password:\n"
+               "  %shearsay user add shop --publish 'orders/#' --subscribe 'orders/#' "
+               "--data %s" INIT_DATA "\nPrograms connect to %s, port %ld.\n",
+               sudo, dir, c->host, c->port);
     else
         printf("Add a user for each device; the command prints the device's password:\n"
                "  %shearsay user add lamp --publish 'lamps/%%u/#' --subscribe 'lamps/%%u/#' "
@@ -217,8 +222,8 @@ print_next_steps(struct setup *s)
         printf("With TLS, devices need %s" INIT_TLS "/ca.crt, and connect to port %d of: %s.\n",
                dir, MQTT_TLS_PORT, s->certified);
     if (!s->translation && !c->is_for_container && strcmp(c->host, "localhost") == 0)
-        printf("For devices on other machines, first set 'host' in %s to this machine's name.\n",
-               p->config);
+        printf("For %s on other machines, first set 'host' in %s to this machine's name.\n",
+               c->is_for_programs ? "programs" : "devices", p->config);
     if (s->translation && p->is_service)
         printf("To go back to Mosquitto, whose files are unchanged:\n"
                "  sudo systemctl disable --now hearsay\n  sudo systemctl enable --now mosquitto\n");

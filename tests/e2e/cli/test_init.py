@@ -63,7 +63,7 @@ def test_a_broker_for_programs_and_its_twin(cluster, tmp_path):
     assert not wanted & set(plain.stdout.split("\n")) and "--for" not in plain.stdout
     first, second = tmp_path / "first", tmp_path / "second"
     done = hearsay("init", "--for", "programs", "--dir", first)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert (done.returncode, done.stderr) == (0, "") and "device" not in done.stdout
     broker = start_broker(cluster, first)
     assert hearsay("join", "--dir", second, stdin=hearsay("invite", "localhost:3100", cwd=first).stdout).returncode == 0
     for folder in first, second:
