@@ -10,7 +10,8 @@
 #include <stdio.h>
 #include <time.h>
 
-enum { PAGE_JOBS_MAX = 1000, WORKER_COLUMNS = 32, REASON_COLUMNS = 60, BODY_COLUMNS = 40 };
+enum { PAGE_JOBS_MAX = 1000 };
+enum { WORKER_COLUMNS = 32, REASON_COLUMNS = 60, TOPIC_COLUMNS = 80, BODY_COLUMNS = 40 };
 
 static const struct table_column column[] = {
     {.key = "id", .title = "ID"},
@@ -19,6 +20,7 @@ static const struct table_column column[] = {
     {.key = "worker", .title = "WORKER"},
     {.key = "next_attempt", .title = "NEXT ATTEMPT"},
     {.key = "reason", .title = "REASON"},
+    {.key = "topic", .title = "TOPIC"},
     {.key = "body", .title = "BODY"},
 };
 
@@ -81,6 +83,7 @@ add_row(struct buf *rows, const struct view *job)
     add_cell(rows, job, "worker", WORKER_COLUMNS);
     add_next_attempt(rows, job);
     add_cell(rows, job, "reason", REASON_COLUMNS);
+    add_cell(rows, job, "topic", TOPIC_COLUMNS);
     if (view_get(job, "body_base64"))
         buf_sayf(rows, ",\"body\":\"(binary)\"");
     else

@@ -40,7 +40,11 @@ def test_chosen_jobs_change_and_no_others(broker: Broker) -> None:
     wait_for(lambda: show(broker).get("dead") == 4, what="the dead letters")
     listed = broker.cli("groups", "jobs", "g")
     row = listed.stdout.splitlines()[1]
-    assert row.split()[:4] == [retrying, "retrying", "1", "w"] and row.endswith("  busy    order 4") and " min " in row
+    assert (
+        row.split()[:4] == [retrying, "retrying", "1", "w"]
+        and row.endswith("  busy    t/a    order 4")
+        and " min " in row
+    )
     assert "4 dead jobs" in listed.stderr
 
     slips = [["retry", ""], ["retry", dead[0], ""], ["retry", "--contains", "order 1"], ["discard"], ["cancel"]]
