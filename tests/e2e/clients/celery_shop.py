@@ -17,6 +17,10 @@ def note(text):
         runs.write(f"{text}\n")
 
 
+def add_up(values):
+    return sum(values)
+
+
 def make_app(settings):
     app = Celery("shop", set_as_current=False)
     app.conf.update(broker_transport="hearsay.celery:Transport", result_backend="hearsay.celery:Backend", **settings)
@@ -42,6 +46,9 @@ def make_app(settings):
     def total(values):
         note("total")
         return sum(values)
+
+    if settings.get("has_own_total"):
+        app.task(name="own_total", queue="own", shared=False)(add_up)
 
     @app.task(name="divide")
     def divide(a, b):

@@ -23,8 +23,8 @@ POOLS = ["prefork", "threads", "gevent"]
 WAIT_S = 120
 
 
-def url_of(*brokers, login=""):
-    return ";".join(f"hearsay://{login}127.0.0.1:{broker.port}" for broker in brokers)
+def url_of(*brokers):
+    return ";".join(broker.url().replace("http", "hearsay") for broker in brokers)
 
 
 class Shop:
@@ -114,6 +114,7 @@ def test_an_application_runs_unchanged(pool, shop, broker):
         early.get(0.05)
     [job] = broker.http("GET", "/groups/celery.celery/jobs").json()["jobs"]
     assert job["topic"] == "$celery/queues/celery/echo" and "early" in job["body"][:40]
+    assert job["topic"] in broker.cli("groups", "jobs", "celery.celery").stdout
     [worker] = shop.workers(pool=pool, options=["-E"])
     assert "mingle: all alone" in worker.log.read_text()
     assert early.get(WAIT_S) == "early"
@@ -331,6 +332,59 @@ def test_chords_across_brokers_call_their_bodies_once(shop, cluster):
 
 
 @pytest.mark.long
+def test_a_chord_finishes_after_a_partition(shop, cluster):
+    # Broken if each side sees only its own part, and nobody looks again.
+    brokers = cluster.make(2, relays=True)
+    cluster.wait_linked()
+    app = shop.open(url_of(brokers[0]))
+    parts = [app.tasks["echo"].s(number).set(queue=queue) for number, queue in enumerate("ab", 1)]
+    result = shop.celery.chord(parts, app.tasks["total"].s())()
+    shop.workers()
+    wait_for(lambda: groups.show(brokers[1], "celery_chords").get("backlog") == 0, WAIT_S, "the chord's size")
+    cluster.wait_equal()
+    shop.kill(shop.processes[0])
+    for relay in cluster.relays:
+        relay.cut()
+    for broker, queue in zip(brokers, "ab"):
+        shop.workers(url_of(broker), options=["--without-mingle", "-Q", f"celery,{queue}"])
+
+    def is_decided(broker):
+        jobs = broker.http("GET", "/groups/celery_chords/jobs?state=settled").json()["jobs"]
+        return any('"part"' in job["body"] for job in jobs)
+
+    wait_for(lambda: all(map(is_decided, brokers)), WAIT_S, "a decision on each side")
+    for relay in cluster.relays:
+        relay.heal()
+    assert result.get(WAIT_S) == 3
+
+
+@pytest.mark.long
+def test_a_worker_leaves_the_chords_of_other_tasks_alone(shop, broker):
+    # Broken if a worker that lacks the body's task sends it to the default queue.
+    shop.open(url_of(broker))
+    shop.workers()
+    app = shop.open(url_of(broker), has_own_total=True)
+    shop.workers(options=["--without-mingle", "-Q", "own"])
+    part, body = app.tasks["echo"].s(1).set(queue="own"), shop.celery.signature("own_total")
+    assert [result.get(WAIT_S) for result in [shop.celery.chord([part] * 2, body.clone())() for _ in range(20)]] == [
+        2
+    ] * 20
+
+
+@pytest.mark.long
+def test_a_task_with_too_few_copies_is_stored_once(shop, cluster):
+    # Broken if Celery repeats the publish with a new key.
+    broker, absent = cluster.make(2)
+    cluster.wait_linked()
+    app = shop.open(url_of(broker), broker_transport_options={"acks": 2, "timeout": 6})
+    app.tasks["echo"].delay(0)
+    absent.kill()
+    with pytest.raises(shop.celery.exceptions.OperationalError):
+        app.tasks["echo"].delay(1)
+    assert len(broker.read_all("$celery/queues/%23")) == 2
+
+
+@pytest.mark.long
 def test_the_users_of_the_guide_over_tls(shop, cluster, tmp_path):
     # Broken if a user needs more rights than the guide gives, if fewer rights show results, or TLS is not checked.
     cert, key = make_cert(tmp_path, "broker")
@@ -352,6 +406,10 @@ def test_the_users_of_the_guide_over_tls(shop, cluster, tmp_path):
     refused = importlib.import_module("hearsay").HearsayError
     with pytest.raises(refused, match="right .* is missing"):
         app.control.revoke("any")
+    with pytest.raises(refused, match="right .* is missing"):
+        result.forget()
+    stats = shop.open(url("worker")).control.inspect([worker.name], WAIT_S).stats()[worker.name]
+    assert "%2Fword" not in str(stats) and "p@ss" not in str(stats) and "worker:**@" in stats["broker"]["hostname"]
     with pytest.raises(refused, match="right .* is missing"):
         shop.open(url("sender")).AsyncResult(result.id).get(WAIT_S)
     with pytest.raises(refused, match="password"):

@@ -28,6 +28,7 @@ STORE_PATIENCE_S = 600  # Celery acknowledges a task even if it could not store 
 FILTERS_MAX = 16  # of one read
 POLL_S = 0.02  # for the last second before a timeout, since a broker waits only for whole seconds
 READ_TIMEOUT_S_MIN = 4  # leaves time to pass a stalled broker
+REDIS_SETTINGS = [f"redis_{name}" for name in "backend_use_ssl db host max_connections password port username".split()]
 
 Meta = dict[str, Any]
 
@@ -54,6 +55,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
             if not isinstance(transport, Transport):
                 raise ImproperlyConfigured('this backend needs broker_transport = "hearsay.celery:Transport"')
             warn_ignored(self.app.conf.get("result_backend_transport_options") or {}, "backend's option")
+            warn_ignored((name for name in REDIS_SETTINGS if self.app.conf.get(name)), "setting")
             cluster = clusters[self.app] = transport.cluster
         return cluster
 
@@ -65,10 +67,13 @@ class Backend(BaseBackend):  # type: ignore[misc]
 
     # ---- storing ----
 
+    @property
+    def _expire_s(self) -> int | None:
+        return math.ceil(self.expires) if self.expires else None
+
     def _store(self, id: str, kind: str, value: object) -> None:
-        expire = math.ceil(self.expires) if self.expires else None
         topic = self.cluster.names.topic("results", id, kind)
-        draft = Draft(topic, self.encode(value), type=self.content_type, retain=True, expire=expire)
+        draft = Draft(topic, self.encode(value), type=self.content_type, retain=True, expire=self._expire_s)
         self.cluster.publish([draft], STORE_PATIENCE_S if self.app.current_worker_task else 0)
 
     def _store_result(
@@ -83,7 +88,9 @@ class Backend(BaseBackend):  # type: ignore[misc]
             raise BackendStoreError(str(error), state=state, task_id=task_id) from error
 
     def _forget(self, task_id: str) -> None:
-        self.cluster.clear_retained(self._filter_of(task_id))
+        """Clearing by a filter would pass over the topics for which the user lacks the right, without an error."""
+        messages, _ = self.cluster.read_retained(self._filter_of(task_id))
+        self.cluster.publish([Draft(message.topic, b"", retain=True, expire=self._expire_s) for message in messages])
 
     def _save_group(self, group_id: str, result: Any) -> Any:
         self._store(group_id, "group", {"result": result.as_tuple()})

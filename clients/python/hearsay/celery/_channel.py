@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from amqp.protocol import queue_declare_ok_t
 from celery import signals
-from kombu.exceptions import ChannelError
+from kombu.exceptions import ChannelError, OperationalError
 from kombu.exceptions import ConnectionError as KombuConnectionError
 from kombu.transport import virtual
 from kombu.utils.json import loads
@@ -44,7 +44,12 @@ def as_kombu_errors() -> Iterator[None]:
     try:
         yield
     except HearsayError as error:
-        if error.is_transient or error.code in ("no_group", "too_few_copies"):
+        if error.code == "too_few_copies":  # a retry by Kombu would have a new key, and so be a second task
+            problem = (
+                "fewer brokers than the option acks asks for have stored the message, but it may still be delivered"
+            )
+            raise OperationalError(f"{problem}: check the brokers") from error
+        if error.is_transient or error.code == "no_group":
             raise KombuConnectionError(str(error)) from error
         raise
 

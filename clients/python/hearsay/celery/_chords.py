@@ -12,10 +12,14 @@ Each worker runs a decider. It keeps a tally of the chord with a cursor, and so 
 A decider's broker may still lack what the previous decider has seen or published at another one. But before a broker
 accepts a new idempotency key, it fetches all that its peers have announced. So a decider publishes to
 $celery/chords/checks before each decision that no later job would correct.
+
+During a partition, each side's decider may see only its own parts. So the job of {"size": N} also starts a chain of
+delayed notes {"check": SECONDS, "until": TIME}, which ends when the body has been called.
 """
 
 import math
 import threading
+import time
 from collections import OrderedDict
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -29,7 +33,7 @@ from celery.result import ResultSet
 from kombu.exceptions import OperationalError
 
 from .._blocking import Threaded, until_closed
-from .._errors import FinalFailure, HearsayError, log
+from .._errors import FinalFailure, HearsayError, RetryLater, log
 from .._wire import Draft, Job, Message
 from ._cluster import Cluster
 from ._threads import start_thread
@@ -39,12 +43,18 @@ DECIDERS = 4  # the chords that one worker looks at together
 TALLIED_MAX = 200_000  # a worker forgets its oldest tallies beyond this many parts, and may have to read them again
 TALLY_WEIGHT = 10  # an empty tally takes as much memory as this many parts
 RESTART_S = 10
+CHECK_S_MIN, CHECK_S_MAX = 10, 300
+CHECK_TIMEOUT_S = 2
+CHECKED_S_MAX = 30 * 86400  # for a chord that does not expire
+HAND_OVER_S_MIN, HAND_OVER_S_MAX = 0.05, 60
+PARTS_LOST = "the results of some parts have left the log; raise retention and result_expires"
 
 
 class Tally:
     def __init__(self) -> None:
         self.cursor = "earliest"
         self.size: int | None = None
+        self.is_called = False
         self.parts: set[str] = set()
         self.added: set[str] = set()
         self._newest: dict[str, int] = {}  # for each stream, the number of its newest part
@@ -56,11 +66,11 @@ class Tally:
                 self._newest[stream] = int(number)
                 self.parts.add(task_id)
             case {"size": int(size)}:
-                self.size = size
+                self.size, self.is_called = size, False
             case {"added": str(task_id)}:
                 self.added.add(task_id)
             case {"called": True}:  # a repeated part finds no size, and the same chord can be applied again
-                self.size, self.parts, self.added = None, set(), set()
+                self.size, self.parts, self.added, self.is_called = None, set(), set(), True
 
     def is_complete(self) -> bool:
         return self.size is not None and len(self.parts) >= self.size + len(self.added)
@@ -81,6 +91,14 @@ def decode_note(message: Message) -> Any:
         return None
 
 
+def find_task_names(value: object) -> set[str]:
+    """Returns the names in a signature, with those of its members and its error handlers."""
+    if isinstance(value, dict):
+        own = {value["task"]} if isinstance(value.get("task"), str) else set()
+        return own | find_task_names(list(value.values()))
+    return {name for item in value for name in find_task_names(item)} if isinstance(value, (list, tuple)) else set()
+
+
 class Chords:
     """The side of the producers and of the parts."""
 
@@ -90,7 +108,8 @@ class Chords:
 
     def declare_group(self, is_worker: bool = False) -> None:
         filter = self._names.filter("chords", rest="+/parts")
-        self._cluster.declare_group(self._names.chord_group, filter, is_worker, ordered_by=3, retry="100ms")
+        options = {"ordered_by": 3, "retry": "100ms", "start": "earliest"}  # an old job finds its chord called
+        self._cluster.declare_group(self._names.chord_group, filter, is_worker, **options)
 
     def save_structure(self, group_id: str, results: Any) -> None:
         """The body gets a list for each nested group. The parts of a generator are not known yet, and stay flat."""
@@ -103,7 +122,20 @@ class Chords:
     def note(self, group_id: str, **note: object) -> None:
         self._cluster.publish([self._draft_note(group_id, **note)])
 
+    def check_later(self, topic: str, delay_s: float, until: float | None = None) -> None:
+        """Only a fault needs this check, so the chord must not wait for room among the delayed messages."""
+        until = until or time.time() + (self._expire or CHECKED_S_MAX)
+        draft = Draft(topic, {"check": delay_s, "until": until}, expire=self._expire, delay=delay_s)
+        try:
+            if time.time() < until:
+                self._cluster.publish_within(draft, CHECK_TIMEOUT_S)
+        except HearsayError as error:
+            if error.code == "closed":
+                raise
+            log.warning("the chord of %s may not finish after a network partition: %s", topic, error)
+
     def return_part(self, request: Any, state: str, result: object, patience_s: float) -> None:
+        names = find_task_names([request.chord, {"task": getattr(request, "task", None)}])
         part = {
             "id": request.id,
             "group": request.group,
@@ -112,6 +144,7 @@ class Chords:
             "state": state,
             "result": self._backend.encode_result(result, state),
             "body": request.chord,
+            "tasks": [name for name in names if name in self._backend.app.tasks],
         }
         topic = self._names.topic("chords", request.group, "results")
         draft = Draft(topic, self._backend.encode(part), type=self._backend.content_type, expire=self._expire)
@@ -166,32 +199,58 @@ class Decider:
                 tally.count(message)
 
     def _decide(self, job: Job) -> None:
-        if not (isinstance(note := decode_note(job), dict) and "part" in note):
-            return
+        chords = Chords(self._app.backend, self._cluster)
+        match decode_note(job):
+            case {"size": _}:
+                chords.check_later(job.topic, CHECK_S_MIN)
+            case {"part": _}:
+                self._finish_if_complete(job)
+            case {"check": int(delay_s), "until": float(until)}:
+                if not self._finish_if_complete(job):
+                    chords.check_later(job.topic, min(max(2 * delay_s, CHECK_S_MIN), CHECK_S_MAX), until)
+
+    def _finish_if_complete(self, job: Job) -> bool:
+        """Returns True if the body has been called, now or earlier."""
         with self._borrow_tally(job.topic) as tally:
             self._update(tally, job.topic)
-            if tally.has_part_after(job.id or "") and not tally.is_complete():
-                return
-            check = Draft(self._cluster.names.topic("chords", "checks"), job.id, expire=60)
-            self._cluster.client.run(Threaded.publish_batch, ([check],), {})
-            self._update(tally, job.topic)
+            if tally.is_complete() or not (tally.is_called or tally.has_part_after(job.id or "")):
+                check = Draft(self._cluster.names.topic("chords", "checks"), job.id, expire=60)
+                self._cluster.client.run(Threaded.publish_batch, ([check],), {})
+                self._update(tally, job.topic)
             if tally.is_complete():
-                self._call_body(job.topic, tally.parts)
+                self._call_body(job, tally.parts)
+            return tally.is_called or tally.is_complete()
 
-    def _call_body(self, topic: str, task_ids: set[str]) -> None:
-        self._app.set_current()
-        backend = self._app.backend
+    def _read_parts(self, job: Job, task_ids: set[str]) -> dict[str, dict[str, Any]]:
+        """Returns the parts by their ids. The one that has returned last comes last."""
         parts: dict[str, dict[str, Any]] = {}
-        for messages, _ in self._cluster.read_pages(topic.removesuffix("parts") + "results"):
-            for part in (backend.decode(message.body) for message in messages):
-                earlier = parts.get(str(part["id"]))
-                if str(part["id"]) in task_ids and not (earlier and earlier["state"] == states.SUCCESS):
-                    parts[str(part["id"])] = last = part
-        if len(parts) < len(task_ids):
-            raise FinalFailure("the results of some parts have left the log: raise retention and result_expires")
-        with acting_as(self._app, last):
-            call_body(backend, last, list(parts.values()))
-        Chords(backend, self._cluster).note(last["group"], called=True)
+        for messages, _ in self._cluster.read_pages(job.topic.removesuffix("parts") + "results"):
+            for message in messages:
+                if message.type != self._app.backend.content_type:
+                    raise hand_over(job)  # the chord belongs to an application with another serializer
+                part = self._app.backend.decode(message.body)
+                id = str(part["id"])
+                if id in task_ids and parts.get(id, {}).get("state") != states.SUCCESS:
+                    parts[id] = part
+        return parts
+
+    def _call_body(self, job: Job, task_ids: set[str]) -> None:
+        self._app.set_current()
+        backend, parts = self._app.backend, list(self._read_parts(job, task_ids).values())
+        if not parts:
+            raise FinalFailure(f"the chord cannot be finished: {PARTS_LOST}")
+        # Routes and error handlers belong to tasks, so this worker has to know those that the last part's worker knew.
+        if not all(name in self._app.tasks for name in parts[-1]["tasks"]):
+            raise hand_over(job)
+        with acting_as(self._app, parts[-1]):
+            call_body(backend, parts, len(task_ids))
+        Chords(backend, self._cluster).note(parts[-1]["group"], called=True)
+
+
+def hand_over(job: Job) -> RetryLater:
+    """Leaves a job to another worker. The pauses grow, since there may be none."""
+    age_s = time.time() - job.time.timestamp()
+    return RetryLater(min(max(age_s / 10, HAND_OVER_S_MIN), HAND_OVER_S_MAX))
 
 
 @contextmanager
@@ -207,10 +266,13 @@ def acting_as(app: Any, part: dict[str, Any]) -> Iterator[None]:
         task.pop_request()
 
 
-def call_body(backend: Any, last: dict[str, Any], parts: list[dict[str, Any]]) -> None:
+def call_body(backend: Any, parts: list[dict[str, Any]], part_count: int) -> None:
     """Calls the body, or fails it. If no broker is available, the error makes the decider's job run again."""
+    last = parts[-1]
     body = maybe_signature(last["body"], app=backend.app)
     try:
+        if len(parts) < part_count:
+            raise ChordError(PARTS_LOST)
         body.delay(collect_results(backend, last["group"], parts))
     except Exception as error:
         if isinstance(error, OperationalError) or backend.exception_safe_to_retry(error):
@@ -223,7 +285,7 @@ def call_body(backend: Any, last: dict[str, Any], parts: list[dict[str, Any]]) -
 
 def collect_results(backend: Any, group_id: str, parts: list[dict[str, Any]]) -> list[Any]:
     """Returns the results in the order of the header, or raises ChordError for the first part that has failed."""
-    parts.sort(key=lambda part: math.inf if part["index"] is None else part["index"])
+    parts = sorted(parts, key=lambda part: math.inf if part["index"] is None else part["index"])
     for part in parts:
         if part["state"] in states.PROPAGATE_STATES:
             cause = backend.exception_to_python(part["result"])

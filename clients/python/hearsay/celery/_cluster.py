@@ -20,7 +20,7 @@ from ._settings import Settings
 
 T = TypeVar("T")
 
-GROUP_KNOWN_S = 10  # how long a producer trusts that nobody has removed a group
+GROUP_KNOWN_S = 1  # the tasks that are sent within this time after a group's removal go with the group
 PAUSE_S = 0.2  # between two tries to get enough copies
 
 
@@ -66,7 +66,7 @@ class Cluster:
         began_at = monotonic()
         for draft in drafts:
             draft.acks = self.settings.acks
-        while True:
+        while drafts:
             try:
                 if len(drafts) == 1:
                     self.run(lambda session: session.publisher.publish(drafts[0]))
@@ -83,9 +83,7 @@ class Cluster:
                     raise
             sleep(PAUSE_S)
 
-    def publish_quickly(self, draft: Draft, timeout_s: float) -> None:
-        """Waits for no disk."""
-        draft.acks = 0
+    def publish_within(self, draft: Draft, timeout_s: float) -> None:
         self.run(lambda session: session.publisher.publish(draft, monotonic() + timeout_s))
 
     def read_retained(self, filter: str, timeout_s: float | None = None) -> tuple[list[Message], str]:

@@ -136,7 +136,8 @@ class Queues:
             return self._send_to_queues(envelope, body, [key])
         if is_for_events(exchange):
             topic = self._names.topic("broadcasts", exchange, key.partition(".")[0])
-            return self._cluster.publish_quickly(Draft(topic, body, type=JSON, expire=BROADCAST_S), EVENT_TIMEOUT_S)
+            event = Draft(topic, body, type=JSON, expire=BROADCAST_S, acks=0)
+            return self._cluster.publish_within(event, EVENT_TIMEOUT_S)
         if exchange_type != "fanout" and not is_built_in(exchange):
             bindings = self._find_bindings(exchange, key)
             if not bindings:

@@ -19,6 +19,8 @@ KOMBU_OPTIONS = "max_retries interval_start interval_step interval_max connect_r
 ADVICE = {
     "visibility_timeout": "a worker keeps its tasks for as long as it lives; see the option lease",
     "global_keyprefix": "name a namespace in the URL instead, as in hearsay://localhost:3000/shop",
+    "acks": "move it to broker_transport_options",
+    "redis_backend_use_ssl": "the backend uses broker_use_ssl",
     "priority": "give urgent tasks a queue of their own",
     "max_priority": "give urgent tasks a queue of their own",
     "cert_reqs": "the broker's certificate is always checked; name its authority with ca_certs",

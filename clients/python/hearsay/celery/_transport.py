@@ -46,6 +46,14 @@ class Transport(virtual.Transport):  # type: ignore[misc]
         self._is_in_worker = steps is not None
         for step in (steps.Mingle, steps.Gossip) if steps else ():
             step.compatible_transports.add(self.driver_type)
+        if self._is_in_worker:
+            client.info = self._describe_without_secrets
+
+    def _describe_without_secrets(self) -> dict[str, Any]:
+        """`inspect stats` broadcasts this description, from which Celery removes only the key `password`."""
+        info = type(self.client).info(self.client)
+        options = {name: "**" if name == "token" else value for name, value in info["transport_options"].items()}
+        return {**info, "hostname": self.as_uri(info["hostname"]), "alternates": [], "transport_options": options}
 
     @cached_property
     def cluster(self) -> Cluster:
