@@ -313,13 +313,10 @@ cli_retry_dead(struct hearsay *h, const char *command, const char *group, bool n
     if (count > 0 || !names_each)
         fprintf(stderr, "hearsay %s: retried %llu %sdead letter%s\n", command, count,
                 names_each ? "more " : "", count == 1 ? "" : "s");
-    bool has_retried = view_count(&answer, "retried") > 0;
-    count            = view_count(&answer, "skipped");
+    count = view_count(&answer, "skipped");
     if (count > 0)
         fprintf(stderr, "hearsay %s: skipped %llu dead letter%s outside the group's topics\n",
                 command, count, count == 1 ? "" : "s");
-    if (has_retried && !names_each)
-        group_mention_absent_workers(h, group);
     return EXIT_OK;
 }
 

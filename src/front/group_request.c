@@ -15,7 +15,6 @@
 #include "front/hook_group.h"
 #include "front/releases.h"
 #include "front/render.h"
-#include "front/seen_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,14 +70,6 @@ static bool
 refuse_parameter(struct group_refusal *w, const char *why)
 {
     return set_refusal(w, 400, "bad_parameter", why);
-}
-
-static bool
-refuse_value(struct group_refusal *w, const char *rule, struct str value)
-{
-    refuse_parameter(w, rule);
-    seen_value_append(w->why, sizeof w->why, value);
-    return false;
 }
 
 static bool
@@ -216,9 +207,6 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
     const struct group *near = groups_find_similar(all, name);
     set_refusal(refusal, 404, "no_group",
                 "there is no such group: POST /groups/NAME?topic=FILTER makes it");
-    if (group_name_is_valid(name))
-        snprintf(refusal->why, sizeof refusal->why,
-                 "there is no such group: POST /groups/%.*s?topic=FILTER makes it", STR_ARG(name));
     refusal->is_removed = groups_is_removed(all, name);
     if (near && group_request_may_read(c, near))
         snprintf(refusal->why, sizeof refusal->why, "there is no such group: did you mean %.*s?",
@@ -294,10 +282,9 @@ static bool
 read_options(const struct group_request *request, struct group_options *o, struct group_refusal *w)
 {
     if (!read_ms(request, GROUP_LEASE, &o->lease_ms) || o->lease_ms < LEASE_MS_MIN)
-        return refuse_value(w, "lease must be a time from 100ms to 1d",
-                            request->given[GROUP_LEASE]);
+        return refuse_parameter(w, "lease must be a time from 100ms to 1d");
     if (!read_ms(request, GROUP_RETRY, &o->retry_ms))
-        return refuse_value(w, "retry must be a time up to 1d", request->given[GROUP_RETRY]);
+        return refuse_parameter(w, "retry must be a time up to 1d");
     if (!read_number(request, GROUP_MAX_DELIVER, ATTEMPTS_MAX, &o->attempts) ||
         !read_number(request, GROUP_ATTEMPTS, ATTEMPTS_MAX, &o->attempts))
         return refuse_parameter(w, "attempts must be a number from 1 to 1000000");
@@ -327,7 +314,7 @@ read_alarms(const struct server *s, const struct group_request *request, struct 
         o->alarm_after_ms = 0;
     else if (after.p &&
              (!text_to_ms(after, &o->alarm_after_ms) || o->alarm_after_ms > UINT64_C(365) * DAY_MS))
-        return refuse_value(w, "alarm_after must be a time up to 365d, or 0 for no alarm", after);
+        return refuse_parameter(w, "alarm_after must be a time up to 365d, or 0 for no alarm");
     bool asks = o->alarm_dead > was.alarm_dead ||
                 (o->alarm_after_ms > 0 && o->alarm_after_ms != was.alarm_after_ms);
     const char *older = asks ? server_find_older_member(s, RELEASE_0_5_0) : NULL;

@@ -29,8 +29,7 @@ http_admit_bodiless(const struct conn *c, struct http_request *r, bool has_more,
     bool holds = http_query_find(r->query, STR("hold"), &hold) && !str_eq(hold, STR("0"));
     if (has_more || r->expect_continue || holds || needs_body(c, r)) {
         *problem = (struct http_problem){411, "length_required",
-                                         "send a Content-Length or 'Transfer-Encoding: chunked'; "
-                                         "for an empty body, give curl -d ''"};
+                                         "send a Content-Length or 'Transfer-Encoding: chunked'"};
         return ERR_PROTO;
     }
     r->keep_alive = false;

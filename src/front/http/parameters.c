@@ -4,7 +4,6 @@
 #include "base/text.h"
 #include "codec/http_url.h"
 #include "front/http/http_form.h"
-#include "front/seen_value.h"
 
 #include <stdio.h>
 
@@ -66,7 +65,7 @@ parse_value(const struct http_param *row, struct http_value *v)
 }
 
 static const char *
-explain_rule(const struct http_param *row, struct str value, struct arena *arena)
+explain_rule(const struct http_param *row, struct arena *arena)
 {
     char              *text = arena_take(arena, MESSAGE_BYTES);
     const char        *kind = row->type == PARAM_NUMBER     ? "a number"
@@ -84,8 +83,6 @@ explain_rule(const struct http_param *row, struct str value, struct arena *arena
                  max, unit);
     else
         snprintf(text, MESSAGE_BYTES, "%s must be %s, %llu%s or more", row->name, kind, min, unit);
-    if (row->type == PARAM_CHOICE)
-        seen_value_append(text, MESSAGE_BYTES, value);
     return text;
 }
 
@@ -102,7 +99,7 @@ read_value(const struct http_params *params, const struct http_param *row, struc
              (params->unknown || (row->type != PARAM_NUMBER && row->type != PARAM_FLAG)))
         a->problem = params->bad_escape;
     else if (!parse_value(row, v) || (!is_decoded && row->wrong))
-        note_mistake(a, row->wrong ? row->wrong : explain_rule(row, v->text, a->ask->arena));
+        note_mistake(a, row->wrong ? row->wrong : explain_rule(row, a->ask->arena));
     else if (!is_decoded && row->type != PARAM_TEXT)
         a->problem = (struct http_problem){400, "bad_request", HTTP_BAD_ESCAPE};
 }

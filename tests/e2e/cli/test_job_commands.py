@@ -66,14 +66,12 @@ def test_chosen_jobs_change_and_no_others(broker: Broker) -> None:
 def test_the_command_says_that_no_worker_runs(broker: Broker) -> None:
     # Broken if an operator retries a job and waits in vain, or is warned although a worker runs.
     make(broker)
-    first, _, third = (add_failed_job(broker, "job", final=1) for _ in range(3))
+    first, second = (add_failed_job(broker, "job", final=1) for _ in range(2))
     for words in ["show", "g"], ["retry", "g", first]:
         assert "no worker" in broker.cli("groups", *words).stderr, words
-    [held] = take(broker)
-    for words in ["show", "g"], ["retry", "g", third]:
+    take(broker)
+    for words in ["show", "g"], ["retry", "g", second]:
         assert "no worker" not in broker.cli("groups", *words).stderr, words
-    assert call(broker, "g/done", id=held["id"]).status == 200
-    assert "no worker" in broker.cli("groups", "retry", "g").stderr
 
 
 def test_the_command_names_the_dead_letters_that_it_passes_over(broker: Broker) -> None:
@@ -92,14 +90,9 @@ def test_errors_say_what_was_seen_and_what_to_do(broker: Broker) -> None:
     for words, advice in {
         "jobs g 4711": "--contains",
         f"cancel g {UNKNOWN_ID}": "hearsay delayed",
-        "remove nope": "/groups/nope?",
         "create a/b --topic t": "1 to 64 letters",
-        "change g --lease 5": "'5'",
     }.items():
         assert advice in broker.cli("groups", *words.split()).stderr, words
-    with socket.create_connection(("127.0.0.1", broker.port), timeout=10) as curl:
-        curl.sendall(b"POST /topics/a HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        assert b"-d ''" in curl.makefile("rb").read()
 
 
 def test_a_list_follows_its_pages(broker: Broker) -> None:
@@ -197,4 +190,4 @@ def test_an_older_broker_has_to_be_upgraded(cluster: Cluster) -> None:
         done = old.cli(*words)
         assert done.returncode == 5 and "upgrade it" in done.stderr, done.stderr
     wait_for(lambda: show(old).get("dead") == 1, what="the dead letter")
-    assert old.cli("groups", "retry", "g").stderr.startswith("hearsay groups: retried 1 dead letter\n")
+    assert old.cli("groups", "retry", "g").stderr == "hearsay groups: retried 1 dead letter\n"

@@ -236,7 +236,6 @@ def test_bad_requests_are_refused_with_their_reasons(broker):
     for ids in "", "x", ",".join(f"0123456789abcdef-{i + 1}" for i in range(1001)):
         assert call(broker, "g/cancel", id=ids).status == 400
     assert [broker.http("GET", f"/groups/g/jobs/{i}").status for i in (other, UNKNOWN_ID, "x")] == [404, 404, 400]
-    assert "failed" in broker.http("GET", "/groups/g/jobs?state=failed").json()["detail"]
     assert broker.http("GET", "/groups/h/jobs").json()["code"] == "no_group"
     assert broker.http("GET", "/groups/g/cancel").status == 405
     assert broker.http("POST", "/groups/g/discard-dead", json.dumps({"id": other})).status == 400

@@ -36,7 +36,7 @@ def test_a_dead_letter_is_shown_and_comes_back_as_it_was_published(broker):
         said = broker.cli(*words).stdout
         assert re.search(r"^g +active +0 +0 +0 +- +1 +0\nwarning +The work group g has 1", said, re.M), said
     assert b'hearsay_group_dead{group="g"} 1\n' in broker.http("GET", "/metrics").body
-    assert broker.cli("groups", "retry", "g").stderr.startswith("hearsay groups: retried 1 dead letter\n")
+    assert broker.cli("groups", "retry", "g").stderr == "hearsay groups: retried 1 dead letter\n"
     [again] = take(broker)
     assert all(again[key] == first[key] for key in ("topic", "body_base64", "type", "encoding", "meta", "attempt"))
     assert show(broker)["dead"] == 0 and "g.dead" not in broker.cli("groups").stdout
