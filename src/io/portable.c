@@ -35,12 +35,6 @@ portable_tune_process(uint32_t threads)
     mallopt(M_TRIM_THRESHOLD, FREE_HEAP_BYTES);
 }
 
-void
-portable_trim_heap(void)
-{
-    malloc_trim(0);
-}
-
 #else
 
 enum { THREAD_STACK_BYTES = 8 << 20 };
@@ -56,11 +50,6 @@ portable_tune_process(uint32_t threads)
     pthread_attr_setstacksize(&defaults, THREAD_STACK_BYTES);
     CHECK(pthread_setattr_default_np(&defaults) == 0);
     pthread_attr_destroy(&defaults);
-}
-
-void
-portable_trim_heap(void)
-{
 }
 
 #endif

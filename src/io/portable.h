@@ -5,12 +5,13 @@
  * every kernel.  An old kernel answers an unknown call with ENOSYS, and an old container runtime
  * with EPERM.
  *
- * Two functions are inline, because the store uses them and is linked without the rest of io/. */
+ * Three functions are inline, because the store uses them and is linked without the rest of io/. */
 #ifndef IO_PORTABLE_H
 #define IO_PORTABLE_H
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -23,8 +24,15 @@
 /* Sets up the C library for a broker with this many threads for connections.  Call it before the
  * first thread starts. */
 void portable_tune_process(uint32_t threads);
+
 /* Returns the free pages of the heap to the system, unless free() does that by itself. */
-void portable_trim_heap(void);
+static inline void
+portable_trim_heap(void)
+{
+#ifdef __GLIBC__
+    malloc_trim(0);
+#endif
+}
 
 /* Fills `out` with random bytes that are fit for keys.  Returns false, with errno set, if the
  * system has no source of them. */
