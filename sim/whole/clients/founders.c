@@ -177,11 +177,24 @@ is_first_certain(const struct founded *g)
 }
 
 static bool
+has_clock_set_back(uint32_t broker)
+{
+    for (uint32_t i = 0; i < incident_count(); i++)
+        if (incident_at(i)->broker == broker && incident_at(i)->kind == INCIDENT_CLOCK_STEP &&
+            incident_at(i)->amount < 0)
+            return true;
+    return false;
+}
+
+static bool
 is_owed(const struct founded *g, const struct task *t)
 {
     for (uint32_t i = 0; i < (is_first_certain(g) ? 1 : g->founder_count); i++) {
         const struct founder *f = &g->founders[i];
-        if (!f->is_earliest && t->sent_at <= f->answered_at)
+        /* A broker that is behind can tell the others' new tasks from old ones only by time. */
+        bool looks_old =
+            f->has_restarted && t->broker != f->caller.broker && has_clock_set_back(t->broker);
+        if (!f->is_earliest && (t->sent_at <= f->answered_at || looks_old))
             return false;
     }
     return t->acknowledged_at != NEVER && !t->is_gone;

@@ -545,7 +545,8 @@ group_creation_warnings(const struct group *g)
 
 /* A broker may get the rival's progress before the rival's record, through a third broker with
  * which it is comparing its records.  Its view then calls all jobs before the rival's start
- * finished.  The third broker has had the record first, so its view is the one to believe. */
+ * finished.  That shows if the view reaches past the rival's record in the log, or if another view
+ * of the same creation ends before the rival's start. */
 static bool
 may_be_mixed(const struct group *g, const struct creation *view)
 {
@@ -554,6 +555,8 @@ may_be_mixed(const struct group *g, const struct creation *view)
         if (compare_creations(&rival->facts, &view->facts) == 0 ||
             !vector_covers(&view->seen, &rival->start))
             continue;
+        if (rival->lamport != 0 && vector_has(&view->seen, rival->mark))
+            return true;
         CREATIONS_EACH(other, g)
         if (other->is_view && compare_creations(&other->facts, &view->facts) == 0 &&
             !vector_covers(&other->seen, &rival->start))

@@ -105,14 +105,15 @@ close_all(void **state)
     return 0;
 }
 
-/* Both brokers publish their views, and FIRST merges.  Returns the number of reopened jobs. */
+/* The brokers publish their views, and FIRST merges.  Returns the number of reopened jobs. */
 static uint64_t
-merge(void)
+merge(bool has_witness)
 {
     const struct group_publisher first = publisher(FIRST), witness = publisher(WITNESS);
     uint32_t                     from = paper_count;
     group_review_creations(group(FIRST), now, &first);
-    group_review_creations(group(WITNESS), now, &witness);
+    if (has_witness)
+        group_review_creations(group(WITNESS), now, &witness);
     deliver(FIRST, from, paper_count);
     if (!vector_has(group_begin_merge(group(FIRST)), job.mark))
         group_merge_job(group(FIRST), &job);
@@ -122,24 +123,44 @@ merge(void)
     return reopened;
 }
 
-/* Broken if a job is lost because a snapshot with the rival's start has overtaken its record. */
+/* FIRST gets a snapshot of the rival, and only then the rival's creation. */
 static void
-a_view_that_has_the_rivals_progress_finishes_no_job(void **state)
+overtake_creation(const struct vector *seen)
 {
     struct buf headers = {0}, body = {0};
-    (void)state;
     buf_sayf(&headers, RECORD_LINE GROUP_RECORDS "%016llx/%016llx\n",
              (unsigned long long)group_id(group(FIRST)), 3ULL);
     group_put_number(&body, 0);
-    group_put_vector(&body, &group(WITNESS)->seen);
+    group_put_vector(&body, seen);
     add_paper(publisher(RIVAL).ctx, buf_str(&headers), buf_str(&body));
     buf_fini(&headers);
     buf_fini(&body);
     deliver(FIRST, 4, 5);
     assert_true(group_is_done(group(FIRST), job.mark));
     deliver(FIRST, 2, 4);
-    assert_int_equal(merge(), 1);
+}
+
+/* Broken if a job is lost because a snapshot with the rival's start has overtaken its record. */
+static void
+a_view_that_has_the_rivals_progress_finishes_no_job(void **state)
+{
+    (void)state;
+    overtake_creation(&group(WITNESS)->seen);
+    assert_int_equal(merge(true), 1);
     assert_false(group_is_done(group(FIRST), job.mark));
+}
+
+/* Broken if that job is lost where no other broker has a view of the first creation. */
+static void
+a_view_that_reaches_past_the_rivals_record_finishes_no_job(void **state)
+{
+    struct vector seen = {0};
+    (void)state;
+    assert_int_equal(vector_raise(&seen, job.mark), ERR_OK);
+    assert_int_equal(vector_raise(&seen, papers[2].record.mark), ERR_OK);
+    overtake_creation(&seen);
+    vector_fini(&seen);
+    assert_int_equal(merge(false), 1);
 }
 
 /* Broken if a second merge repeats the jobs that were finished since the first. */
@@ -149,7 +170,7 @@ records_that_return_after_their_deletion_cause_no_merge(void **state)
     const struct group_publisher first = publisher(FIRST);
     (void)state;
     deliver(FIRST, 2, 4);
-    assert_int_equal(merge(), 1);
+    assert_int_equal(merge(true), 1);
     const uint32_t count = paper_count;
     deliver(FIRST, 0, 6);
     assert_false(group_review_creations(group(FIRST), mono_after(now, 60000), &first));
@@ -161,6 +182,8 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_view_that_has_the_rivals_progress_finishes_no_job,
+                                        create_twice, close_all),
+        cmocka_unit_test_setup_teardown(a_view_that_reaches_past_the_rivals_record_finishes_no_job,
                                         create_twice, close_all),
         cmocka_unit_test_setup_teardown(records_that_return_after_their_deletion_cause_no_merge,
                                         create_twice, close_all),
