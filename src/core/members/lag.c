@@ -149,18 +149,22 @@ lag_review(struct lag *lag, const struct journal *j, uint32_t peers, uint32_t re
     uint32_t judged    = peers != 0 ? peers | 1u << ROSTER_SELF : 0;
     passed_ms          = passed_ms < STEP_MS_MAX ? passed_ms : STEP_MS_MAX;
     lag->looked_at     = now;
+    lag->was_behind |= lag->behind >> ROSTER_SELF & 1;
     lag->behind &= judged;
+    if (lag->was_behind && (reachable | peers) & ~(1u << ROSTER_SELF))
+        lag->behind |= 1u << ROSTER_SELF;
+    lag->was_behind &= peers == 0;
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
         if (!((reachable | peers) >> slot & 1))
             lag->heads_awaited_since[slot] = (struct mono){0};
         if (judged >> slot & 1)
             review_member(lag, j, slot, peers, passed_ms);
-        else
+        else if (slot != ROSTER_SELF || !lag->was_behind)
             for (uint32_t i = 0; i < LAG_ROUNDS; i++)
                 vector_reset(&lag->round[slot][i].wanted);
     }
     review_own_line(lag, j, peers, passed_ms);
-    if (!(lag->behind >> ROSTER_SELF & 1))
+    if (!(lag->behind >> ROSTER_SELF & 1) && !lag->was_behind)
         lag->ahead = lag->alike = 0;
     lag->heads_late_ms = 0;
 }

@@ -12,7 +12,8 @@
  * On a line that has suddenly become narrow, HEADS wait behind the bytes that are under way, or the
  * line drops so much that its link closes.  The receiver then learns late of its own lack, so it
  * counts that delay as part of its round.  It also learns late what the sender has, so it gives way
- * unless the sender itself says that it lags.
+ * unless the sender itself says that it lags.  Losing the link is no cure: a broker that was behind
+ * still is when it hears a member again, until a round says otherwise.
  *
  * If several brokers wait for the same messages, the sender's uplink may be the bottleneck, or the
  * lines of the receivers.  A further round tells these apart.  It wants only messages that two
@@ -39,6 +40,7 @@ struct lag {
         uint64_t      age_ms;
     } round[MEMBERS_MAX][LAG_ROUNDS];
     uint32_t         behind;
+    bool             was_behind; /* this broker, when it lost its last link */
     struct lag_round shared;
     bool has_narrow_line; /* `shared` has lasted LAG_LEVEL_MS since the lag became noticeable */
     /* While this broker is behind: the peers that had messages for which it waited too long, and

@@ -75,6 +75,28 @@ test_a_member_is_behind_until_it_keeps_up(void **state)
 }
 
 static void
+test_losing_the_link_is_no_cure(void **state)
+{
+    /* Broken if a broker takes the duties back each time that its narrow link closes. */
+    (void)state;
+    struct lag_fixture f;
+    struct list        lacking;
+    open_fixture(&f);
+    list_init(&lacking);
+    list_push_back(&lacking, &f.stream->lacking);
+    assert_int_equal(pass_seconds(&f, 20, 0, 10), SELF_BIT);
+    lag_review(&f.lag, &f.journal, 0, PEER_BIT, f.now);
+    assert_int_equal(f.lag.behind, SELF_BIT);
+    lag_review(&f.lag, &f.journal, 0, 0, f.now);
+    assert_int_equal(f.lag.behind, 0);
+    assert_int_equal(pass_seconds(&f, 1, 0, 0), SELF_BIT);
+    assert_int_equal(f.lag.ahead, PEER_BIT);
+    assert_int_equal(pass_seconds(&f, 1, 200, 0), SELF_BIT);
+    assert_int_equal(pass_seconds(&f, 2, 0, 0), 0);
+    close_fixture(&f);
+}
+
+static void
 test_removed_and_retired_messages_are_not_lacked(void **state)
 {
     /* Broken if a peer with a shorter retention is reported as ill for ever. */
@@ -136,6 +158,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_time_counts_instead_of_messages),
         cmocka_unit_test(test_a_member_is_behind_until_it_keeps_up),
+        cmocka_unit_test(test_losing_the_link_is_no_cure),
         cmocka_unit_test(test_removed_and_retired_messages_are_not_lacked),
         cmocka_unit_test(test_an_own_stall_blames_nobody),
         cmocka_unit_test(test_a_backlog_behind_a_slow_round_is_noticed_in_time),
