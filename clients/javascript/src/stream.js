@@ -6,8 +6,11 @@
 import {Attempts} from "./attempts.js";
 import {HearsayError} from "./errors.js";
 import {onAbort, sleep} from "./scope.js";
+import {now} from "./time.js";
 
 const RECONNECT_MS = 50;
+const LAG_MS = 2000;
+const LAG_CHECK_MS = 5000;
 
 /**
  * Yields the lines that have arrived together, until the signal aborts.
@@ -17,6 +20,7 @@ export async function* stream(brokers, connect, signal) {
   const attempts = new Attempts(brokers, signal);
   /** The brokers that answer a watch with a page. @type {Set<number>} */
   const unfit = new Set();
+  let checkAt = now() + LAG_CHECK_MS;
   while (!signal?.aborted) {
     const {index} = brokers;
     try {
@@ -25,8 +29,13 @@ export async function* stream(brokers, connect, signal) {
           const status = unfit.add(index).size < brokers.urls.length ? 503 : undefined;
           throw new HearsayError("older_broker", "this broker is too old for watch(): upgrade it", {status});
         }
-        const isQuiet = lines.some(line => !line.topic && !line.gap);
-        if (isQuiet && (await brokers.leaveIfUnready(index, signal, {unfit}))) break;
+        // A broker that is ill sends no messages, and one with a slow disk sends them late.
+        let hasDoubts = lines.some(line => !line.topic && !line.gap);
+        if (!hasDoubts && now() >= checkAt) {
+          checkAt = now() + LAG_CHECK_MS;
+          hasDoubts = Date.now() - Date.parse(lines[lines.length - 1].time) > LAG_MS;
+        }
+        if (hasDoubts && (await brokers.leaveIfUnready(index, signal, {unfit, query: "?for=jobs"}))) break;
         unfit.delete(index);
         attempts.reset();
         yield lines;

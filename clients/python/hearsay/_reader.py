@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from time import monotonic, time
 from typing import Any, Protocol, TypeVar
 from urllib.parse import quote
 
@@ -13,6 +14,7 @@ from ._runtime import Scope
 from ._wire import Gap, Line, Message, Update, encode_form
 
 PING_S = 15  # a stream has a line at least this often
+LAG_S, LAG_CHECK_S = 2, 5
 QUERY_BYTES_MAX = 1500  # leaves room for a token within the 8 KiB that a request head may have before its login
 
 T = TypeVar("T", covariant=True)
@@ -54,6 +56,7 @@ class Stream:
         self._attempts = Attempts(brokers, scope=scope)
         self._attempts.patience_s = patience_s
         self._exchange: Exchange | None = None
+        self._check_at = monotonic() + LAG_CHECK_S
         self._older: set[int] = set()  # brokers that answer a watch with a page
 
     async def read(self) -> list[Line]:
@@ -80,13 +83,22 @@ class Stream:
             self._older.add(attempts.index)
             status = 503 if len(self._older) < len(brokers.routes) else None
             raise HearsayError("older_broker", "this broker is too old for watch(): upgrade it", status)
-        if len(brokers.routes) > 1 and any("topic" not in line and "gap" not in line for line in lines):
-            if await brokers.leave_if_unready(self._scope, attempts.index, self._older):
+        if len(brokers.routes) > 1 and self._has_doubts(lines):
+            if await brokers.leave_if_unready(self._scope, attempts.index, self._older, "?for=jobs"):
                 return []
         if lines:
             self._older.discard(attempts.index)
             attempts.reset()
         return lines
+
+    def _has_doubts(self, lines: list[Line]) -> bool:
+        """A broker that is ill sends no messages, and one with a slow disk sends them late."""
+        if any("topic" not in line and "gap" not in line for line in lines):
+            return True
+        if not lines or "time" not in lines[-1] or monotonic() < self._check_at:
+            return False
+        self._check_at = monotonic() + LAG_CHECK_S
+        return time() - Message.decode(lines[-1]).time.timestamp() > LAG_S
 
     def close(self) -> None:
         exchange, self._exchange = self._exchange, None

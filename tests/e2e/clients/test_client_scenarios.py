@@ -371,8 +371,8 @@ def test_a_watch_across_a_partition(cluster, connect):
 
 
 @pytest.mark.long
-def test_workers_leave_a_slow_disk(cluster, connect):
-    # Broken if a worker that keeps getting jobs stays at a broker where each result takes seconds.
+def test_workers_and_followers_leave_a_slow_disk(cluster, connect):
+    # Broken if a worker or follower that keeps getting messages stays at a broker where each sync takes seconds.
     shim = Shim(cluster.folder)
     cluster.closers.append(shim.work)
     fast, slow = cluster.make(2, start=False)
@@ -384,6 +384,7 @@ def test_workers_leave_a_slow_disk(cluster, connect):
     worked = collections.Counter()
     for c in connect(slow, fast):
         c.work(c.form, lambda job, form=c.form: worked.update([form]), topic="t", start="earliest")
+    followers = [c.follow("news", cursor="earliest") for c in connect(slow, fast)]
     fast.publish("t", "first")
     wait_for(lambda: len(worked) == len(FORMS), 60, "the first jobs")
     shim.fail("fsync-crawls")
@@ -391,6 +392,8 @@ def test_workers_leave_a_slow_disk(cluster, connect):
     wait_for(lambda: min(worked.values()) > 100, 120, "jobs that would take 500 s at the slow broker")
     statuses = [slow.http("GET", f"/readyz{query}").status for query in ("", "?for=publishes", "?for=jobs")]
     assert statuses == [200, 200, 503] and "is slow: its disk" in fast.cli("status").stdout
+    wait_for(lambda: fast.publish("news", "x") and slow.metric("subscriptions") == 0, 60, "the followers to move")
+    assert all(follower.wait_items(1) for follower in followers)
 
 
 @pytest.mark.long
