@@ -12,7 +12,7 @@
 static const struct option_row rows[] = {
     PLACE_ROWS,
     {"container", OPTION_FLAG, NULL, "", "create a self-contained folder for a container"},
-    {"for", OPTION_TEXT, NULL, "programs", "write settings for jobs and business data"},
+    {"for", OPTION_TEXT, NULL, "USE", "programs: write settings for jobs and business data"},
     {"host", OPTION_TEXT, "localhost", "NAME", "name or address by which clients reach the broker"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's main port"},
     {"mqtt-port", OPTION_NUMBER, "1883", "N", "additional port for MQTT clients"},

@@ -73,7 +73,7 @@ def test_the_limit_of_cancellations_is_final(cluster: Cluster, connect: Connect)
     lines = '{"body":"x"}\n' * 15_002
     receipts = broker.http("POST", "/topics/t/a", lines, {"Content-Type": "application/x-ndjson"}).body.splitlines()
     ids = [json.loads(receipt)["id"] for receipt in receipts]
-    clients = connect(broker, timeout=5)
+    clients = connect(broker)
     clients[0].cancel_jobs("g", ids[1:-1]).value()
     assert_refused([c.cancel_jobs("g", ids[-1]) for c in clients], "too_many")
 
