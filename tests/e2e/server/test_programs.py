@@ -53,7 +53,8 @@ def test_programs_of_all_brokers_are_listed(cluster):
     assert there.http("GET", "/topics/t/http?cursor=earliest&limit=100").status == 200
     assert there.http("POST", "/groups/g?topic=t/lines&start=earliest", "").status == 200
     assert there.http("POST", "/groups/g/take?wait=10", "").status == 200
-    assert reader()["read"] == 26 and reader()["lag_ms"] > 0
+    assert reader()["read"] == 26
+    wait_for(lambda: reader()["lag_ms"] > 0, what="the group's figures, which show a waiting job")
     assert there.http("GET", "/topics/t/none?cursor=latest&wait=0").status in (200, 204)
     assert reader()["lag_ms"] == 0
     with StreamSocket(there).get("/topics/t/lines?cursor=earliest"):
