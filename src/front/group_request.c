@@ -451,17 +451,6 @@ find_ledger_owner(const struct server *s, const struct group_definition *made)
     return str_eq(made->filter, str_of(names.filter)) ? g : NULL;
 }
 
-/* The letters before the start of a ledger count as discarded, so by default it skips none. */
-static bool
-read_first_start(const struct server *s, const struct group_request *request,
-                 struct group_definition *made, struct group_refusal *w)
-{
-    struct group_request completed = *request;
-    if (!is_given(request, GROUP_START) && find_ledger_owner(s, made))
-        completed.given[GROUP_START] = STR("earliest");
-    return read_start(s, &completed, made, w);
-}
-
 static bool
 read_definition(const struct conn *c, const struct group_request *request, const struct group *g,
                 struct buf *room, struct group_definition *made, struct group_refusal *w)
@@ -486,7 +475,7 @@ read_definition(const struct conn *c, const struct group_request *request, const
         return set_refusal(w, 409, "older_broker", GROUP_OLDER_BROKER);
     if (!read_filters(c, request, g, room, made, w) || !read_options(request, &made->options, w) ||
         !read_order(request, g, &made->options, w) ||
-        !(g ? parse_start(s, request, &ignored, w) : read_first_start(s, request, made, w)))
+        !(g ? parse_start(s, request, &ignored, w) : read_start(s, request, made, w)))
         return false;
     if (is_given(request, GROUP_PER_WORKER) && made->options.per_worker > 0 &&
         !server_may_limit_workers(s))
@@ -529,8 +518,8 @@ report_new_ledger(const struct server *s, const struct group_definition *made, s
     render_string(out, "dead_letters_of", group_name(owner));
     if (group_status(owner)->dead > 0 && (made->starts_at_latest || made->since.ms != 0))
         tracef(TRACE_WARN,
-               "work group %.*s: the new group %.*s has a start of its own, and the earlier dead "
-               "letters no longer count as dead; rewind it to earliest to get them back",
+               "work group %.*s: the new group %.*s does not start at earliest, so the earlier "
+               "dead letters no longer count as dead; rewind it to earliest to get them back",
                STR_ARG(group_name(owner)), STR_ARG(made->name));
 }
 

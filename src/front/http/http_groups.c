@@ -570,15 +570,6 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
     return wait_for_disk(c, h, server_group_write(c, g, HTTP_REF_CALL));
 }
 
-static bool
-has_ids_in_json(struct str body)
-{
-    struct json_members members;
-    const char         *why;
-    return json_parse(body, &members, &why) == ERR_OK &&
-           (json_given(&members, STR("id")) || json_given(&members, STR("ids")));
-}
-
 /* Handles POST /groups/NAME, which defines a group, and POST /groups/NAME/VERB. */
 enum err
 http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
@@ -620,13 +611,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                "chosen ones, use the call discard");
         return ERR_OK;
     }
-    bool retries = str_eq(verb, STR("retry-dead"));
-    if (retries && (a.ids.p || has_ids_in_json(ask->body))) {
-        http_refuse_parameter(c, "retry-dead retries all dead letters, and takes no id: for chosen "
-                                 "ones, use the call retry");
-        return ERR_OK;
-    }
-    if (discards || retries) {
+    if (discards || str_eq(verb, STR("retry-dead"))) {
         enum err e = http_retry_begin(c, h, a.name, discards, &refusal);
         return e == ERR_BUSY ? retry_later(h)
                : e == ERR_OK ? e

@@ -153,13 +153,10 @@ def test_chosen_dead_letters_are_retried_or_discarded(broker):
     assert call(broker, "g/retry-dead").json()["retried"] == 0 and show(broker)["dead"] == 0
 
 
-def test_a_retry_of_all_letters_refuses_an_id(broker):
-    # Broken if a call that was meant for one letter retries them all, or a body without ids is refused.
+def test_a_retry_of_all_letters_ignores_an_id(broker):
+    # Broken if a program of 0.5.0 that sends an id gets another answer than it did.
     job_id, _ = make_dead(broker, 2)
-    path = "/groups/g/retry-dead"
-    for query, body in (f"?id={job_id}", ""), ("", f"id={job_id}"), ("", json.dumps({"id": [job_id]})):
-        assert broker.http("POST", path + query, body).status == 400, (query, body)
-    assert broker.http("POST", path, "{}").json()["retried"] == 2
+    assert broker.http("POST", f"/groups/g/retry-dead?id={job_id}", "").json()["retried"] == 2
 
 
 def test_a_dead_job_is_found_by_its_reason_and_has_no_stamp_of_its_letter(broker):

@@ -2,7 +2,6 @@
 
 import pytest
 
-from support.client import Client
 from support.cluster import wait_for
 from support.groups import call, make, show, take
 from support.mqtt import Wire, packet, text
@@ -19,21 +18,10 @@ def add_dead_job(broker):
     wait_for(lambda: show(broker).get("dead") == 1, what="the dead letter")
 
 
-def test_a_worker_of_the_ledger_gets_the_earlier_letters(broker):
-    # Broken if starting the worker discards the letters that it was meant to handle.
-    add_dead_job(broker)
-    worker = Client("work", "--port", str(broker.port), "--group", "g.dead", "--topic", "$dead/g/#", "--", "cat")
-    try:
-        worker.wait_lines(1)
-    finally:
-        worker.signal(15)
-        worker.end()
-
-
-def test_a_chosen_start_of_the_ledger_counts_and_is_reported(broker):
+def test_a_ledger_that_skips_letters_is_reported(broker):
     # Broken if a program can no longer drop the letters this way, or they disappear in silence.
     add_dead_job(broker)
-    created = broker.cli("groups", "create", "g.dead", "--topic", "$dead/g/#", "--start", "latest")
+    created = broker.cli("groups", "create", "g.dead", "--topic", "$dead/g/#")
     assert "no longer count as dead in g" in created.stderr
     wait_for(lambda: show(broker)["dead"] == 0, what="the figures")
     assert "earlier dead letters no longer count" in broker.stderr()

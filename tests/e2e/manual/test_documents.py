@@ -26,7 +26,7 @@ CLEAR = (
     "the user 'anonymous' is missing or damaged", "...; 'hearsay user --data' has to use",
     "the record ... of a user is damaged", "accept-empty is set", "log-file ... cannot be opened",
     "the work groups could not be read from the disk: ...", "work group ...: a broker changed or removed it",
-    "the positions of bridges could not be read from the disk: ...", "work group ...: the new group ... has a start of its own",
+    "the positions of bridges could not be read from the disk: ...", "work group ...: the new group ... does not start at ...",
     "messages that are to be published later could not be read from the disk: ...",
     "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks", "MQTT clients are disconnected: after",
     "the records could not be compared with the linked brokers",

@@ -72,9 +72,10 @@ dead_jobs_open_ledger(struct conn *c, const struct group *g, struct group_refusa
     const struct group_ledger_names names  = group_name_ledger(g);
     struct buf                      unused = {0};
 
-    const struct group_request ledger = {.name         = str_of(names.name),
-                                         .opens_ledger = true,
-                                         .given        = {[GROUP_TOPIC] = str_of(names.filter)}};
+    const struct group_request ledger = {
+        .name         = str_of(names.name),
+        .opens_ledger = true,
+        .given        = {[GROUP_TOPIC] = str_of(names.filter), [GROUP_START] = STR("earliest")}};
     enum err e = group_request_change(c, STR(""), &ledger, &unused, refusal, HTTP_REF_CALL);
     buf_fini(&unused);
     if (e == ERR_INVALID && refusal->status == 403 && !conn_is_viewer(c))
