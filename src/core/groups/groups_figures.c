@@ -67,6 +67,18 @@ is_ahead_of_reader(const struct group *g, const struct group_item *it)
     return !it->is_read && !vector_has(&g->seen, it->mark);
 }
 
+bool
+group_has_settled_ahead(const struct group *g)
+{
+    LIST_EACH(in, &g->item)
+    {
+        const struct group_item *it = LIST_OF(in, struct group_item, all);
+        if (is_ahead_of_reader(g, it) && group_is_done_or_held(g, it->mark))
+            return true;
+    }
+    return false;
+}
+
 void
 group_pass_settled(struct group *g, const struct vector *counted, const struct vector *left)
 {

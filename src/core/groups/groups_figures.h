@@ -69,6 +69,9 @@ void group_on_counted(struct group *g);
  * read. For each stream, `counted` has the first counted job, and `left` the first one still in the
  * log. */
 void group_pass_settled(struct group *g, const struct vector *counted, const struct vector *left);
+/* Returns true if there are such jobs.  A count in bulk would then not do, because it does not tell
+ * the first job of each stream. */
+bool group_has_settled_ahead(const struct group *g);
 
 /* Lowers `from` so that it covers no open job, apart from the missing ones. */
 void group_lower_to_open(const struct group *g, struct vector *from);

@@ -345,7 +345,7 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
                                  .lsn_hint = lsn,
                                  .only_counts =
                                      (r->kind == READER_BACKLOG || r->kind == READER_RECOUNT) &&
-                                     !may_have_old_retries(g)};
+                                     !may_have_old_retries(g) && !group_has_settled_ahead(g)};
     wanted.count_hint         = measure_wanted_span(r);
     if (from->count == 0) {
         wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;

@@ -290,6 +290,31 @@ SCENARIO(a_new_coordinator_counts_no_finished_job_that_has_expired)
     expect_text(text_of("%s%s", shown(A, "removed"), shown(A, "warnings")), "0");
 }
 
+/* The store can count the jobs of a full segment in bulk, without naming them.  These are removed
+ * after that, while the new process still waits for its peer. */
+SCENARIO(finished_jobs_in_a_full_segment_are_not_lost_either)
+{
+    static char lines[2 * 1000 + 1];
+    for (size_t i = 0; i < 1000; i++)
+        memcpy(lines + 2 * i, "1\n", sizeof "1\n");
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "5s");
+    start_cluster(2);
+    net_isolate(1u << B);
+    world_run_for(MERGE_MS);
+    call(B, "?topic=job", "new");
+    for (int i = 0; i < 20; i++) {
+        post(B, "job", "1");
+        expect_text(work(B, 1), "1");
+    }
+    for (int i = 0; i < 9; i++)
+        expect_http(200, B, "POST /topics/other\nContent-Type: application/x-ndjson", lines);
+    stop_broker(B);
+    machine_start(B);
+    world_run_for(MERGE_MS);
+    expect_text(text_of("%s%s", shown(B, "removed"), shown(B, "warnings")), "0");
+}
+
 /* By the other brokers' clocks, the second job has expired before it arrives. */
 SCENARIO(a_new_coordinator_does_not_count_a_lost_job_again)
 {
