@@ -535,6 +535,8 @@ groups_turn(struct groups *gs, const struct groups_view *view)
     /* In these cases, the workers of every group want another number. */
     if (view->is_passive != gs->is_passive || view->is_full != gs->is_full)
         gs->has_news = gs->owes_full_report = true;
+    if (view->is_passive && !gs->is_passive && !view->has_older)
+        gs->received += GROUP_MISSED_GRANTS_MAX; /* cancels the grants that are on their way */
     gs->now               = view->now;
     gs->is_full           = view->is_full;
     gs->is_passive        = view->is_passive;

@@ -15,7 +15,10 @@
  * A grant is sent to an address, so it may reach a new process although it answers a report of the
  * previous one.  The dispatcher cancels such grants when it hears of the new process, which must
  * therefore not accept them.  So each process starts counting at a random number, and the
- * dispatcher continues from the number in the first report of that process. */
+ * dispatcher continues from the number in the first report of that process.
+ *
+ * A member that gives way cancels its grants in the same way, by skipping ahead.  It may be ill
+ * because its line is clogged, and a grant would then hold its messages until it got through. */
 #include "core/groups/groups_handover.h"
 #include "core/groups/groups_part.h"
 
@@ -360,7 +363,7 @@ has_heads(const struct groups *gs, const struct vector *heads)
     return has_all;
 }
 
-/* The member has restarted, so no grant to its previous process is still on its way. */
+/* The member has restarted or skipped ahead, so it accepts none of the grants on their way. */
 static void
 forget_grants(struct groups *gs, uint32_t member)
 {
@@ -391,7 +394,8 @@ read_report(struct groups *gs, uint32_t member, bool is_full_report, struct str 
         return false;
     if (!is_whole || (!is_full_report && (!s->has_reported || instance != s->nonce)))
         return true; /* skip this report; a full one will follow */
-    /* An older release counts from 0, and may have accepted a grant to its previous process. */
+    /* A member may skip ahead.  An older release counts from 0, and may have accepted a grant to
+     * its previous process. */
     if (instance != s->nonce || received > s->sent) {
         forget_grants(gs, member);
         s->nonce = instance;
