@@ -494,7 +494,7 @@ def test_a_disk_that_turns_read_only(failing):
     first = a.publish("x", "first", "?acks=all&timeout=20s")["id"]
     shim.fail("read-only")
     wait_for(lambda: is_full(a), 5, "a broker that sees it")
-    assert "has become read-only" in a.stderr()
+    wait_for(lambda: "has become read-only" in a.stderr(), 5, "the reason in the log")  # a commit may fail first
     assert "read-only" in post(a, "refused", "x")[1]["detail"]
     assert post(a, "refused", "x")[0] == 507
     there = b.publish("x", "there")["id"]
