@@ -659,6 +659,7 @@ on_room(struct broker *b, const struct fact *f)
     gossip_room(&b->gossip, f->room.too_large > 0 ? f->room.too_large : SIZE_MAX, b->now);
     b->deferral.is_disk_scarce = f->room.is_scarce;
     b->has_slow_syncs          = f->room.has_slow_syncs;
+    b->is_disk_overdue         = f->room.is_overdue;
     b->sync_ms                 = f->room.sync_ms;
     if (b->disk_hangs != f->room.hangs) {
         b->disk_hangs = f->room.hangs;

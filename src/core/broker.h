@@ -174,7 +174,8 @@ struct fact {
             size_t   too_large; /* texts of so many bytes and more do not fit; 0: all do */
             bool     is_scarce; /* little more than the reserve is free */
             bool     hangs; /* commits do not end, so the broker tells its peers that it is ill */
-            bool     has_slow_syncs; /* this and the next one: see core/members/health.h */
+            bool     has_slow_syncs; /* this and the next two: see core/members/health.h */
+            bool     is_overdue;
             uint32_t sync_ms;
         } room;
         struct {

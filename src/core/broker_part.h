@@ -167,7 +167,8 @@ struct broker {
     bool                  made_last_probe;
     bool                  has_room;       /* FACT_ROOM; publishes and batches in want both */
     bool                  disk_hangs;     /* FACT_ROOM; publishes wait if `has_room` */
-    bool                  has_slow_syncs; /* FACT_ROOM, as is the next one */
+    bool                  has_slow_syncs; /* FACT_ROOM, as are the next two */
+    bool                  is_disk_overdue;
     uint32_t              sync_ms;
     enum illness          illness;              /* as readiness_tell() has last found it */
     bool                  is_full;              /* that is why the disk does not work */

@@ -184,6 +184,7 @@ judge_health(const struct broker *b, struct mono now)
                                                         : HEALTH_DISK_WORKS,
         .disk_hangs     = b->disk_hangs,
         .has_slow_syncs = b->has_slow_syncs,
+        .is_overdue     = b->is_disk_overdue,
         .sync_ms        = b->sync_ms,
         .keeps_stalling = stall_is_chronic(&b->roster.stall, now),
         .was_slow       = b->illness == ILLNESS_SLOW,
@@ -284,6 +285,7 @@ broker_readiness(const struct broker *b, struct mono now)
         .accepts_publishes = h.accepts_publishes,
         .disk_hangs        = b->disk_hangs,
         .is_relieved       = h.is_relieved,
+        .is_overdue        = h.is_overdue,
         .is_slow           = h.illness == ILLNESS_SLOW,
         .are_jobs_late     = b->lag.behind >> ROSTER_SELF & 1 || is_coordinator_behind(b),
     };

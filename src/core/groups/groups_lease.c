@@ -368,6 +368,8 @@ group_is_leased_to(const struct group *g, struct mark m, uint64_t worker, uint64
 static void
 queue_ending(struct group *g, struct group_item *it)
 {
+    if (!it->is_ending)
+        it->ending_since = g->all->now;
     it->is_ending = true;
     group_wake(g);
     requeue_if_at_limit(g, it->worker);
@@ -505,7 +507,8 @@ leases_give_up(struct groups *gs)
         LIST_EACH(in, &g->leases)
         {
             struct group_item *it = LIST_OF(in, struct group_item, lease);
-            if (it->is_ending ? !mono_reached(gs->now, it->until) : group_is_of_hook(g))
+            if (it->is_ending ? mono_since(gs->now, it->ending_since) < GROUP_STORE_TIMEOUT_MS
+                              : group_is_of_hook(g))
                 continue;
             list_remove(&it->end);
             lease_end(g, it);

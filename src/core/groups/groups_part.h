@@ -134,8 +134,9 @@ struct group_item {
     struct worker_name  *by_name; /* likewise */
     uint64_t             attempt; /* number of the current attempt, from 1 */
     uint64_t             grant;   /* the lease's token without the attempt; 0: it was adopted */
-    struct mono          since, until;   /* start and expiry of the lease */
-    bool                 is_ending;      /* settled, but the result is not on disk yet */
+    struct mono          since, until; /* start and expiry of the lease */
+    bool                 is_ending;    /* settled, but the result is not on disk yet */
+    struct mono          ending_since;
     bool                 is_handed_over; /* this process has queued the lease for a record */
     struct job_failure  *failure;        /* the last one at this broker, or NULL */
 

@@ -49,8 +49,9 @@ health_judge(const struct health_facts *f)
     bool          can_store = f->disk == HEALTH_DISK_WORKS && !f->is_newcomer && !f->lacks_stream;
     h.is_able               = f->has_caught_up && can_store && h.illness == ILLNESS_NONE;
     h.accepts_publishes     = can_store && !f->is_stopping && h.kind != READINESS_DISK;
+    h.is_overdue            = f->is_overdue && f->has_slow_syncs && has_much_faster_peer(f);
     h.is_relieved           = f->disk == HEALTH_DISK_WORKS
-                                  ? f->is_behind_able_peer || h.illness == ILLNESS_STALLING
+                                  ? f->is_behind_able_peer || h.illness == ILLNESS_STALLING || h.is_overdue
                                   : f->has_able_peer;
     return h;
 }

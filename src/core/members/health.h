@@ -16,6 +16,9 @@
  * In all five cases, /readyz?for=jobs answers 503, so that workers move.  A slow broker stays ready
  * because it loses nothing, and each move of a shared address costs all devices a reconnect.
  *
+ * Behind a checkpoint, a slow broker's commit may take a minute.  While a commit is overdue, that
+ * broker hands its jobs and wills over as if its disk hung, so some of them may happen twice.
+ *
  * The facts do not name the coordinator, so an election never changes an answer.  A broker that
  * keeps crashing needs no rule, because it is not able in the first seconds of each process;
  * front/mqtt/wills/wills.h says what becomes of its wills. */
@@ -39,6 +42,7 @@ struct health_facts {
     enum health_disk disk;
     bool             disk_hangs;
     bool             has_slow_syncs; /* for some time: see server/embedded/sync_watch.h */
+    bool             is_overdue;     /* see server/embedded/disk_watch.h */
     uint32_t         sync_ms;
     bool             keeps_stalling; /* base/stall.h */
     bool             was_slow;       /* the last verdict had ILLNESS_SLOW */
@@ -57,7 +61,7 @@ struct health {
     enum illness illness;
     bool         is_able; /* it may be elected, and is preferred for bridges, hooks and alarms */
     /* As in struct readiness. */
-    bool accepts_publishes, is_relieved;
+    bool accepts_publishes, is_relieved, is_overdue;
 };
 
 struct health health_judge(const struct health_facts *f);

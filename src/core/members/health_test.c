@@ -44,6 +44,9 @@ test_a_broker_gives_way_only_to_a_better_one(void **state)
     expect_answers(FACTS(.keeps_stalling = true, HEALTHY_PEER), "-rcp--");
     expect_answers(FACTS(.has_slow_syncs = true, .sync_ms = 9000), "a-cpjh");
     expect_answers(FACTS(.has_slow_syncs = true, .sync_ms = 1000, HEALTHY_PEER), "--cp-h");
+    expect_answers(FACTS(.has_slow_syncs = true, .sync_ms = 9000, .is_overdue = true), "a-cpjh");
+    expect_answers(FACTS(.has_slow_syncs = true, .sync_ms = 9000, .is_overdue = true, HEALTHY_PEER),
+                   "-rcp--");
 }
 
 static void

@@ -88,6 +88,9 @@ struct readiness {
     /* This broker is ill, and a healthy peer takes over.  The peer gets this broker's jobs, its
      * part of shared subscriptions, and the wills that cannot be stored here. */
     bool is_relieved;
+    /* It is relieved, because its slow disk keeps a commit waiting.  The peer then also gets the
+     * jobs and wills that wait for that commit. */
+    bool is_overdue;
     bool is_slow; /* it has left the office to a member whose disk is much faster */
     /* This broker or the coordinator is behind, so this broker's workers get their jobs late. */
     bool are_jobs_late;

@@ -34,6 +34,16 @@ disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_m
     return !was_queued;
 }
 
+bool
+disk_watch_note_publishes(struct disk_watch *w, uint64_t taken, uint64_t answered)
+{
+    const bool was_overdue = w->is_overdue;
+    w->is_overdue          = answered < w->taken[w->second];
+    w->taken[w->second]    = taken;
+    w->second              = (w->second + 1) % DISK_OVERDUE_S;
+    return w->is_overdue != was_overdue;
+}
+
 void
 disk_watch_choose(struct disk_watch *w, enum standby standby, uint64_t timeout_ms)
 {

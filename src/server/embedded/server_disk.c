@@ -25,6 +25,7 @@ server_tell_room(struct server *s)
                                            .too_large      = (size_t)disk->too_large,
                                            .is_scarce      = disk->is_scarce,
                                            .hangs          = disk_watch_sees_hang(watch),
+                                           .is_overdue     = watch->is_overdue,
                                            .has_slow_syncs = s->embedded->sync_watch.is_slow,
                                            .sync_ms        = s->embedded->sync_watch.told_ms}});
 }
@@ -38,10 +39,13 @@ server_review_disk(struct server *s)
     const bool           gave_way = watch->gives_way;
     disk_watch_choose(watch, hangs ? broker_standby(b, server_now(s)) : STANDBY_NONE,
                       s->config->disk_timeout);
-    const struct store_writes writes = store_writes(s->embedded->store);
-    if (sync_watch_on_second(&s->embedded->sync_watch, writes.wal_syncs, writes.wal_sync_ms,
-                             hangs ? 0 : watch->stuck_ms) ||
-        watch->gives_way != gave_way || hangs != broker_readiness(b, server_now(s)).disk_hangs)
+    const struct store_writes  writes = store_writes(s->embedded->store);
+    const struct own_publishes own    = server_own_publishes(s);
+    bool has_changed                  = disk_watch_note_publishes(watch, own.taken, own.answered);
+    has_changed |= sync_watch_on_second(&s->embedded->sync_watch, writes.wal_syncs,
+                                        writes.wal_sync_ms, hangs ? 0 : watch->stuck_ms);
+    if (has_changed || watch->gives_way != gave_way ||
+        hangs != broker_readiness(b, server_now(s)).disk_hangs)
         server_tell_room(s);
     if (hangs && server_readiness(s).is_relieved)
         order_close_waiting(s);

@@ -62,7 +62,8 @@ sync_or_exit(struct wal_sync *w)
     errno                   = 0;
     if (watched_sync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         sql_exit_after_failed_sync(errno);
-    w->timed_ms += w->clock ? mono_since(w->clock(), began) : 0;
+    w->last_ms = w->clock ? mono_since(w->clock(), began) : 0;
+    w->timed_ms += w->last_ms;
     w->timed_count++;
     ++*w->count;
 }

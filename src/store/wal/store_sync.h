@@ -25,6 +25,7 @@ struct wal_sync {
     sqlite3_file     *wal;
     _Atomic uint64_t *count;                 /* of the syncs that were made */
     _Atomic uint64_t  timed_count, timed_ms; /* the syncs of this WAL alone, and their duration */
+    _Atomic uint64_t  last_ms;               /* the duration of the last one */
     struct mono (*clock)(void);              /* may be NULL */
     _Atomic uint64_t requested, covered;     /* numbers of requests */
     _Atomic uint64_t postponed;              /* the number of the last request that did not wait */

@@ -21,6 +21,7 @@ enum {
     PAGES_LONG        = 1536, /* 6 MiB: truncated when the store is idle */
     PAGES_BESIDE      = 4096, /* 16 MiB: copied beside commits, without waiting for that */
     PAGES_BUSY        = 8192, /* 32 MiB: copied between two commits, whatever waits */
+    SLOW_SYNC_MS      = 1000,
     TENDS_TO_SNAPSHOT = 5,
     TOPICS_PER_TEND   = 10000, /* under heavy load, this many topics add one tend */
     TENDS_MORE_MAX    = 25,
@@ -345,6 +346,15 @@ wants_truncation(const struct store *s)
     return is_saving_writes(s) ? s->wal_peak >= PAGES_LONG : s->wal_pages > 0;
 }
 
+/* A checkpoint makes the next commit wait for three to five further syncs.  So a slow disk gets one
+ * only when commits have paused, or when the WAL is much longer: see tend_under_load(). */
+static bool
+wants_quiet_checkpoint(const struct store *s, bool is_idle)
+{
+    return s->wal_pages - s->wal_copied >= PAGES_QUIET &&
+           (is_idle || s->sync.last_ms < SLOW_SYNC_MS);
+}
+
 bool
 store_tend(struct store *s, bool idle)
 {
@@ -363,7 +373,7 @@ store_tend(struct store *s, bool idle)
         checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
     } else if (copier_has_copied(s)) {
         checkpoint(s, mode_of(s));
-    } else if (s->wal_pages - s->wal_copied >= PAGES_QUIET) {
+    } else if (wants_quiet_checkpoint(s, is_idle)) {
         if (s->disk.is_scarce || s->wal_pages >= s->wal_next || !copier_begin(s))
             checkpoint(s, mode_of(s));
     }

@@ -223,6 +223,26 @@ SCENARIO(leases_end_on_time_at_a_broker_that_is_behind)
     expect_text(member_of(take, "messages.1.body"), "");
 }
 
+/* The grant waits on the narrow line, behind the backlog, and so would its cancellation. */
+SCENARIO(a_broker_that_falls_behind_cancels_the_grants_on_their_way)
+{
+    const char *body = text_of("%*s", NARROW_BYTES_PER_S, "");
+    start_cluster(2);
+    expect_http(200, B, "POST /groups/g?topic=job", "");
+    http_begin(A, "POST /groups/g/take?wait=60", "");
+    world_run_for(2000);
+    for (uint32_t i = 0; i < 2 * BACKLOG_S; i++) {
+        if (i == BACKLOG_S) /* the link's buffer has grown by now */
+            net_narrow(B, A, NARROW_BYTES_PER_S / 4);
+        hang_up(expect_http(201, B, "POST /topics/bulk", body));
+    }
+    expect_http(201, B, "POST /topics/job", "1");
+    world_run_for(1000);
+    struct request *take = http_begin(B, "POST /groups/g/take?wait=60", "");
+    expect_within(17000, is_answered(take)); /* A gives way after 15 s */
+    expect_text(member_of(take, "messages.0.body"), "1");
+}
+
 /* ---- slow disks ---- */
 
 static const char *
@@ -301,6 +321,30 @@ SCENARIO(an_endless_sync_moves_the_office_also_without_a_disk_timeout)
     expect_text(health_of_peer(A), "slow");
     expect_http(200, B, "GET /readyz", "");
     expect_http(503, B, "GET /readyz?for=jobs", "");
+}
+
+/* A commit behind a checkpoint takes up to six syncs.  Here a single sync stands in for them. */
+SCENARIO(a_will_and_an_ordered_job_do_not_wait_for_an_overdue_commit)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "disk-timeout", "0");
+    start_cluster(2);
+    struct actor *device =
+        connects(B, "client=device clean=1 will_topic=gone will_payload=device will_qos=1");
+    expect_http(200, A, "POST /groups/g?topic=job&ordered_by=1", "");
+    expect_http(201, A, "POST /topics/job", "first");
+    expect_http(201, A, "POST /topics/job", "second");
+    const char *id = member_of(http_begin(B, "POST /groups/g/take?wait=9", ""), "messages.0.id");
+    world_run_for(5000);
+    disk_set_hanging(B, true);
+    http_begin(B, text_of("POST /groups/g/done?id=%s", id), "");
+    resets(device);
+    struct request *take = http_begin(A, "POST /groups/g/take?wait=60", "");
+    world_run_for(25000);
+    expect_that(is_answered(take));
+    expect_text(member_of(take, "messages.0.body"), "first");
+    expect_text(stored(A, "gone"), "device");
+    expect_http(200, B, "GET /readyz", "");
 }
 
 /* The broker loses nothing, and is not gone. */

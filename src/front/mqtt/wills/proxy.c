@@ -217,10 +217,12 @@ will_proxy_begin(struct mqtt_server *mqtt)
         server_send_share_frame(mqtt->server, &a.to, buf_str(&frame));
     }
     buf_fini(&frame);
-    if (!server_readiness(mqtt->server).is_relieved)
+    const struct readiness ready = server_readiness(mqtt->server);
+    if (!ready.is_relieved)
         return (struct will_proxy){0};
     server_cluster(mqtt->server, &view);
-    bool is_needed = !view.disk_works && view.has_coordinator && !view.self->coordinator;
+    bool is_needed =
+        (!view.disk_works || ready.is_overdue) && view.has_coordinator && !view.self->coordinator;
     return (struct will_proxy){view.coordinator.addr, is_needed ? REQUEST_BYTES_AT_ONCE : 0};
 }
 

@@ -1,10 +1,10 @@
 /* proxy.h - lets a peer store the wills and will records that this broker's disk does not take.
  *
  * The peers publish the wills of a dead broker from its records (wills.h).  But a broker with a
- * full or hanging disk still has its clients, and only that broker sees them die.  So it sends each
- * will that it owes to the coordinator, twice a second, until the coordinator answers that the will
- * is stored.  The coordinator makes the will a last word of its own (states.h), and recognises a
- * repeat or an outdated will by its rank.
+ * full, hanging or overdue disk still has its clients, and only that broker sees them die.  So it
+ * sends each will that it owes to the coordinator, twice a second, until the coordinator answers
+ * that the will is stored.  The coordinator makes the will a last word of its own (states.h), and
+ * recognises a repeat or an outdated will by its rank.
  *
  * The ill broker may die, too, so its records have to follow its clients.  Every broker lists the
  * will records that it has changed, until the changes are on its disk.  If the disk refuses them or
