@@ -48,6 +48,7 @@ bench-access: $(BUILD)/hearsay
 #   make bench-sessions        MQTT clients that return at once, and what sessions cost between brokers
 bench-sessions: $(BUILD)/hearsay
 	bench/mqtt/sessions --build $(BUILD) $(BENCH)
+	$(if $(BENCH),,bench/mqtt/fleets --build $(BUILD))
 
 #   make bench-house           what the devices of a house cost a small disk; bench/store/house lists the questions
 bench-house: $(BUILD)/hearsay $(BUILD)/bench/load/mqtt_load

@@ -22,11 +22,12 @@ def packet(first, body=b""):
 class Device:
     """A client with a session; it acknowledges all that it gets."""
 
-    def __init__(self, broker, name):
+    def __init__(self, broker, name, has_will=False):
         self.socket = socket.create_connection((broker.ip, broker.port))
         self.socket.setblocking(False)
         self.rest, self.bodies, self.said = b"", [], []
-        self.socket.send(packet(0x10, text(b"MQTT") + b"\4\0\0\0" + text(name)))
+        flags, will = (0x2C, text(b"state/" + name) + text(b"offline")) if has_will else (0, b"")  # retained, with QoS 1
+        self.socket.send(packet(0x10, text(b"MQTT") + bytes([4, flags, 0, 0]) + text(name) + will))
 
     def read(self):
         more = self.socket.recv(1 << 16)

@@ -783,7 +783,7 @@ broker_deadline(const struct broker *b)
     if (!list_is_empty(&b->sessions.leaving) || b->is_trimming)
         return (struct mono){0};
     struct mono at = mono_min(links_deadline(b), cluster_deadline(b));
-    at = mono_min(at, mono_min(gossip_deadline(&b->gossip), sweep_deadline(&b->sessions.sweep)));
+    at = mono_min(at, mono_min(gossip_deadline(&b->gossip), sweep_deadline(&b->sessions)));
     at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
     at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
     at = mono_min(at, mono_min(newcomer_deadline(&b->newcomer), live_deadline(b)));

@@ -281,9 +281,7 @@ deliver_repaired(struct broker *b)
 void
 deliver_read(struct broker *b)
 {
-    const struct sweep *w = &b->sessions.sweep;
-    if (w->state == SWEEP_IDLE && list_is_empty(&w->waiting) &&
-        list_is_empty(&b->sessions.wants_disk))
+    if (list_is_empty(&b->sessions.wants_disk) && sweep_deadline(&b->sessions).ms == MONO_NEVER.ms)
         return; /* nearly always */
     struct effect   e = {.kind = EFFECT_READ};
     struct session *s;

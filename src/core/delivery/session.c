@@ -50,7 +50,9 @@ sessions_init(struct sessions *all)
     list_init(&all->stalled);
     list_init(&all->leaving);
     list_init(&all->awaiting);
+    list_init(&all->reading);
     sweep_init(&all->sweep);
+    sweep_init(&all->tail_sweep);
     shelf_init(&all->shelf);
 }
 
@@ -72,6 +74,7 @@ sessions_fini(struct sessions *all)
     while (!list_is_empty(&all->leaving))
         sessions_tidy(all);
     sweep_fini(&all->sweep);
+    sweep_fini(&all->tail_sweep);
     shelf_fini(&all->shelf);
     subs_hits_fini(&all->hits);
     subs_fini(&all->subs);
@@ -82,8 +85,8 @@ sessions_fini(struct sessions *all)
 
 /* Runs on the reader's thread too: touches nothing but the blob.  Records are for no client, and
  * there may be a million of them in a row. */
-static bool
-wants(const void *filters, struct str topic)
+bool
+session_wants(const void *filters, struct str topic)
 {
     return !topic_is_internal(topic) && filters_match(filters, topic);
 }
@@ -396,7 +399,7 @@ session_close(struct sessions *all, struct session *s)
     list_remove(&s->ready);
     list_remove(&s->wants_disk);
     drop_page(all, s);
-    sweep_leave(all, s);
+    sweep_leave(s);
     session_drop_live(all, s);
     seen_fini(&s->seen);
     vector_fini(&s->gone);
@@ -680,7 +683,7 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
 static bool
 is_no_loss(const struct session *s, const struct msg *m)
 {
-    return m->flags & MSG_FINAL || (m->flags & MSG_NAMED && !wants(s->filters, m->topic));
+    return m->flags & MSG_FINAL || (m->flags & MSG_NAMED && !session_wants(s->filters, m->topic));
 }
 
 /* Counts the erased messages from index `i` on for which is_no_loss() gives `is_silent`. */
@@ -711,7 +714,8 @@ find_seen_rival(const struct session *s, const struct journal *j, const struct t
     uint64_t          i = s->lsn - t->lsn, stamp = t->batch->lamport_first + i;
     const struct msg *m = batch_is_gap(t->batch) ? NULL : &t->batch->msg[i];
     if (!m || stamp > s->cursor_stamp || !headers_have_retain(m->headers) ||
-        seen_seq(&s->seen, t->batch->stream) >= t->batch->first + i || !wants(s->filters, m->topic))
+        seen_seq(&s->seen, t->batch->stream) >= t->batch->first + i ||
+        !session_wants(s->filters, m->topic))
         return 0;
     while ((t = tail_at(&j->tail, t->lsn + batch_lsns(t->batch)))) {
         const struct batch *b    = t->batch;
@@ -754,7 +758,7 @@ pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item
                             .lamport     = b->lamport_first + i + n - 1,
                             .wall        = b->wall,
                             .origin      = journal_find(j, b->stream)->origin};
-    if (rulings_at(t->rulings, i) == RULING_CLEARS && wants(s->filters, b->msg[i].topic)) {
+    if (rulings_at(t->rulings, i) == RULING_CLEARS && session_wants(s->filters, b->msg[i].topic)) {
         entry->ruling = RULING_CLEARS;
         entry->topic  = b->msg[i].topic;
     }
@@ -781,7 +785,7 @@ pull_tail(const struct sessions *all, struct session *s, const struct journal *j
         uint64_t    lsn = s->lsn++, lamport = b->lamport_first + i;
         bool        is_seen = seen_seq(&s->seen, mark.stream) >= mark.seq;
         note(s, mark, lamport);
-        if (is_seen || !wants(s->filters, m->topic))
+        if (is_seen || !session_wants(s->filters, m->topic))
             continue;
         *entry = (struct entry){.lsn     = lsn,
                                 .mark    = mark,
@@ -923,9 +927,9 @@ sessions_next_read(struct sessions *all, const struct journal *j, struct read *r
         return NULL;
     all->reads++;
     struct session *s = LIST_OF(all->wants_disk.next, struct session, wants_disk);
-    list_remove(&s->wants_disk);
+    list_move_back(&all->reading, &s->wants_disk);
     seen_flatten(&s->seen);
-    bool is_literal = s->filters->wild_count == 0 && s->filters->count <= FILTERS_MAX;
+    bool is_literal = session_is_exact(s);
     *read           = (struct read){
                   .start         = s->lsn > 0   ? READ_AT_LSN
                                    : s->by_time ? READ_SINCE
@@ -935,13 +939,14 @@ sessions_next_read(struct sessions *all, const struct journal *j, struct read *r
                   .have          = s->seen.more,
                   .cursor_stamp  = s->cursor_stamp,
                   .since         = s->since,
-                  .want          = wants,
+                  .want          = session_wants,
                   .want_ctx      = s->filters,
                   .literal       = is_literal ? s->filters->at : NULL,
                   .literal_count = is_literal ? s->filters->count : 0,
                   .bytes_max     = all->page_bytes < PAGES_BYTES ? READ_BYTES : READ_BYTES_SHORT,
                   .count_max     = s->read_count_max > 0 ? s->read_count_max : READ_COUNT_MAX,
                   .counts        = s->counts,
+                  .only_seeks    = s->seeks_lsn,
     };
     session_enter(s, SESSION_READING);
     return s;
@@ -957,6 +962,7 @@ sessions_page(struct sessions *all, uint64_t session, struct page *page)
         page_drop(page);
         return;
     }
+    list_remove(&s->wants_disk);
     if (!page) { /* not at once: a disk that cannot be read would be asked without end */
         session_enter(s, SESSION_BEHIND);
         list_push_back(&all->failed, &s->wants_disk);
@@ -969,10 +975,11 @@ void
 session_take_page(struct sessions *all, struct session *s, struct page *page)
 {
     session_enter(s, SESSION_BEHIND);
-    s->page     = page;
-    s->page_at  = 0;
-    s->missed   = 0;
-    s->is_alone = sweep_is_page_dense(page);
+    s->page      = page;
+    s->page_at   = 0;
+    s->missed    = 0;
+    s->is_alone  = !s->seeks_lsn && sweep_is_page_dense(page);
+    s->seeks_lsn = false;
     all->page_bytes += blob_bytes(page);
     trim_pages(all);
     for (uint32_t i = 0; i < page->before_count; i++)

@@ -159,7 +159,7 @@ struct session {
     uint64_t           ref;
     struct filters    *filters;
     struct list        ready;      /* in sessions.ready; LEAVING: in sessions.leaving */
-    struct list        wants_disk; /* in sessions.wants_disk */
+    struct list        wants_disk; /* in sessions.wants_disk or .reading, or queued for a sweep */
     struct list        stalled;    /* in sessions.stalled */
     struct seen_marks  seen;
     uint64_t           stamp; /* highest lamport seen */
@@ -176,12 +176,13 @@ struct session {
     uint16_t     read_count_max; /* as in FACT_SUBSCRIBE */
     bool         counts;         /* as in struct read */
     bool         is_alone;       /* sweeps cannot help it now */
-    bool         is_early;
-    bool         takes_relayed; /* see relayed.h */
-    bool         ignores_gaps;  /* its client is not told of gaps */
-    bool         live_next;     /* live messages and those of the log take turns */
-    uint64_t     awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
-    uint64_t     deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
+    bool seeks_lsn; /* its next read only finds its place in the log, so that it can join a sweep */
+    bool is_early;
+    bool takes_relayed;    /* see relayed.h */
+    bool ignores_gaps;     /* its client is not told of gaps */
+    bool live_next;        /* live messages and those of the log take turns */
+    uint64_t awaited_lsn;  /* see session_await_commit(); 0: it does not wait */
+    uint64_t deferred_lsn; /* of the last matching batch that it may not read yet, or 0 */
     uint64_t cursor_stamp; /* of the cursor that it began with, if its client heeds marks; or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
@@ -191,14 +192,15 @@ struct sessions {
     struct subs      subs;
     struct subs_hits hits;
     struct list      ready, wants_disk, failed, leaving;
+    struct list      reading;  /* those whose own read is under way, linked by their `wants_disk` */
     struct list      stalled;  /* with a page that nobody takes: the oldest first */
     struct list      awaiting; /* those with an `awaited_lsn`, linked by their `wants_disk` */
     uint32_t         early_count;
     bool             wants_commit; /* a session waits for deferred messages; the broker clears it */
     bool             is_disk_failing;
-    struct sweep     sweep;
-    uint32_t         reads;      /* under way, also for sessions that are gone */
-    size_t           page_bytes; /* of all pages that sessions hold */
+    struct sweep     sweep, tail_sweep; /* the first one is the disk sweep */
+    uint32_t         reads;             /* under way, also for sessions that are gone */
+    size_t           page_bytes;        /* of all pages that sessions hold */
     uint64_t         deliveries;
     uint64_t         revivals;   /* journal.revivals at the last sessions_on_revivals() */
     struct mark_list *below;     /* what lies below an lsn, for all that are woken there ... */
@@ -234,6 +236,16 @@ session_end_stamp(const struct session *s, const struct journal *j)
 {
     return s->is_early ? j->stamp : j->durable_stamp;
 }
+
+/* Returns true if the store can look up the session's topics by their names. */
+static inline bool
+session_is_exact(const struct session *s)
+{
+    return s->filters->wild_count == 0 && s->filters->count <= FILTERS_MAX;
+}
+
+/* The read_want of sessions; its context is a struct filters. */
+bool session_wants(const void *filters, struct str topic);
 
 /* The only place where `state` is written. */
 void session_enter(struct session *s, enum session_state next);

@@ -15,6 +15,7 @@ sessions_cut(struct sessions *all, uint64_t session, struct page *page, uint64_t
     page_drop(page);
     if (!s)
         return;
+    list_remove(&s->wants_disk);
     session_enter(s, SESSION_BEHIND);
     s->until = lsn;
     session_make_ready(all, s);

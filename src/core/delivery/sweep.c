@@ -21,15 +21,23 @@ enum {
     FOUND_BYTES     = 8 << 20,  /* the sweep ends when all members together have more */
     READ_BYTES      = 256 << 10,
     READ_COUNT      = 4096,
+    /* The filters of a member make the sweep read messages that it cannot use, before the member's
+     * position and after it has left.  After this many, the sweep drops those filters. */
+    UNWANTED_MAX = 4096,
+    /* Further sessions wait for the next sweep, so that matching against the union stays quick. */
+    UNION_FILTERS_MAX = 65536,
+    UNION_SHAPES_MAX  = 256,
 };
 
 /* The strings of the entries are copied into `text`.  That buffer moves as it grows, so until the
  * page is built, the entries hold offsets into it instead of pointers. */
 struct sweep_member {
     struct list     in;
+    struct sweep   *sweep;
     struct session *session;
-    uint64_t        lsn;  /* the session's position when it joined */
-    uint64_t        last; /* lsn of the last entry; two filters may match the same message */
+    uint32_t        too_early; /* messages that it has matched before its position */
+    uint64_t        lsn;       /* the session's position when it joined */
+    uint64_t        last;      /* lsn of the last entry; two filters may match the same message */
     struct buf      entries, text;
 };
 
@@ -47,6 +55,7 @@ sweep_fini(struct sweep *w)
 {
     CHECK(list_is_empty(&w->members));
     vector_fini(&w->scanned);
+    blob_drop(w->filters);
 }
 
 /* ---- members ---- */
@@ -57,17 +66,17 @@ sweep_join(struct sessions *all, struct session *s, const struct journal *j)
     if (s->missed < SWEEP_MISSED || j->durable_lsn < s->lsn + SWEEP_LEFT || s->until > 0)
         return false;
     if (list_is_empty(&s->wants_disk))
-        list_push_back(&all->sweep.waiting, &s->wants_disk);
+        list_push_back(&all->tail_sweep.waiting, &s->wants_disk);
     return true;
 }
 
 void
-sweep_leave(struct sessions *all, struct session *s)
+sweep_leave(struct session *s)
 {
     struct sweep_member *c = s->sweep_member;
     if (!c)
         return;
-    all->sweep.bytes -= c->entries.n + c->text.n;
+    c->sweep->bytes -= c->entries.n + c->text.n;
     list_remove(&c->in);
     buf_fini(&c->entries);
     buf_fini(&c->text);
@@ -79,6 +88,7 @@ static void
 add_member(struct sweep *w, struct session *s)
 {
     struct sweep_member *c = mem_new(sizeof *c);
+    c->sweep               = w;
     c->session             = s;
     c->lsn                 = s->lsn;
     buf_init(&c->entries, 0);
@@ -108,7 +118,7 @@ rebase_text(struct str *text, const uint8_t *to)
 static void
 give_page(struct sessions *all, struct sweep_member *c, uint64_t next)
 {
-    const struct sweep *w            = &all->sweep;
+    const struct sweep *w            = c->sweep;
     struct session     *s            = c->session;
     bool                has_advanced = next > c->lsn;
     size_t              entries      = c->entries.n;
@@ -137,7 +147,7 @@ give_page(struct sessions *all, struct sweep_member *c, uint64_t next)
         rebase_text(&entry[i].headers, text);
         rebase_text(&entry[i].body, text);
     }
-    sweep_leave(all, s);
+    sweep_leave(s);
     session_take_page(all, s, p);
 }
 
@@ -165,69 +175,142 @@ keep_entry(struct sweep *w, struct sweep_member *c, const struct entry *e)
 
 /* ---- the scan ---- */
 
-/* Copies the message for each member that wants it.  If the message is large or the member's page
- * is full, the member instead gets its page now, and continues alone at this message. */
+/* A member that the scan has not reached gets no page, and decides anew how to go on. */
 static void
-scan_message(struct sessions *all, const struct entry *e)
+release_member(struct sessions *all, struct sweep_member *c)
 {
-    struct sweep *w        = &all->sweep;
-    bool          is_large = e->headers.n + e->body.n > LARGE_BYTES;
+    struct session *s = c->session;
+    if (c->lsn < c->sweep->lsn) {
+        give_page(all, c, c->sweep->lsn);
+        return;
+    }
+    sweep_leave(s);
+    session_enter(s, SESSION_BEHIND);
+    session_make_ready(all, s);
+}
+
+/* Copies the entry for a member that wants it.  If the message is large or the member's page is
+ * full, the member instead gets its page now, and continues alone at this message. */
+static void
+offer_entry(struct sessions *all, struct sweep_member *c, const struct entry *e)
+{
+    const struct session *s = c->session;
+    if (e->lsn < c->lsn) {
+        if (++c->too_early > UNWANTED_MAX)
+            give_page(all, c, c->lsn);
+        return;
+    }
+    if (e->lsn == c->last || seen_seq(&s->seen, e->mark.stream) >= e->mark.seq)
+        return;
+    bool may_have_seen_winner = e->lamport <= s->cursor_stamp && headers_have_retain(e->headers);
+    if (e->headers.n + e->body.n > LARGE_BYTES || may_have_seen_winner ||
+        c->text.n + c->entries.n > PAGE_BYTES)
+        give_page(all, c, e->lsn);
+    else
+        keep_entry(c->sweep, c, e);
+}
+
+static void
+note_scanned(struct sweep *w, struct mark m, uint64_t lamport)
+{
+    enum err err = vector_raise(&w->scanned, m);
+    (void)err; /* ERR_LIMIT takes thousands of streams; sessions may then see some messages again */
+    w->stamp = lamport > w->stamp ? lamport : w->stamp;
+}
+
+/* `e` may also be the gap of one erased message, which a session gets without its topic. */
+static void
+scan_message(struct sessions *all, struct sweep *w, const struct entry *e)
+{
+    struct entry given     = *e;
+    bool         is_wanted = false;
+    if (e->gap_to != 0 && e->ruling != RULING_CLEARS) {
+        given.topic = (struct str){0};
+        given.wall  = (struct wall){0};
+    }
     if (!topic_is_internal(e->topic)) {
         subs_match(&all->subs, e->topic, &all->hits);
         for (uint32_t i = 0; i < all->hits.count; i++) {
             struct sweep_member *c = ((struct session *)all->hits.at[i])->sweep_member;
-            if (!c || e->lsn < c->lsn || e->lsn == c->last)
+            if (!c || c->sweep != w)
                 continue;
-            bool may_have_seen_winner =
-                e->lamport <= c->session->cursor_stamp && headers_have_retain(e->headers);
-            if (is_large || may_have_seen_winner || c->text.n + c->entries.n > PAGE_BYTES)
-                give_page(all, c, e->lsn);
-            else
-                keep_entry(w, c, e);
+            is_wanted = true;
+            offer_entry(all, c, &given);
         }
     }
-    enum err err = vector_raise(&w->scanned, e->mark);
-    (void)err; /* ERR_LIMIT takes thousands of streams; sessions may then see some messages again */
-    w->stamp = e->lamport > w->stamp ? e->lamport : w->stamp;
-    w->lsn   = e->lsn + 1;
+    w->unwanted += !is_wanted;
+    note_scanned(w, e->mark, e->lamport);
+    w->lsn = e->lsn + 1;
+}
+
+/* A gap without a topic concerns every member that the scan has reached. */
+static void
+scan_gap(struct sweep *w, const struct entry *e)
+{
+    LIST_EACH(at, &w->members)
+    {
+        struct sweep_member *c = LIST_OF(at, struct sweep_member, in);
+        if (c->lsn <= e->lsn && seen_seq(&c->session->seen, e->mark.stream) < e->gap_to)
+            keep_entry(w, c, e);
+    }
+    note_scanned(w, (struct mark){e->mark.stream, e->gap_to}, e->lamport);
+    w->lsn = e->lsn + 1;
 }
 
 /* Scans the batch until *left messages are done or FOUND_BYTES are collected.  Returns false at a
  * gap or a digest-only message, which ends the sweep. */
 static bool
-scan_batch(struct sessions *all, const struct journal *j, const struct tail_item *t, uint32_t *left)
+scan_batch(struct sessions *all, struct sweep *w, const struct journal *j,
+           const struct tail_item *t, uint32_t *left)
 {
     const struct batch *b      = t->batch;
     struct str          origin = journal_find(j, b->stream)->origin;
     if (batch_is_gap(b))
         return false;
-    for (uint64_t i = all->sweep.lsn - t->lsn; i<b->count && * left> 0; i++, --*left) {
+    for (uint64_t i = w->lsn - t->lsn; i<b->count && * left> 0; i++, --*left) {
         const struct msg *m = &b->msg[i];
-        if (all->sweep.bytes > FOUND_BYTES)
+        if (w->bytes > FOUND_BYTES)
             return true;
         if (m->flags & MSG_DIGEST_ONLY)
             return false;
-        scan_message(all, &(struct entry){.lsn     = t->lsn + i,
-                                          .mark    = {b->stream, b->first + i},
-                                          .lamport = b->lamport_first + i,
-                                          .wall    = b->wall,
-                                          .origin  = origin,
-                                          .topic   = m->topic,
-                                          .headers = m->headers,
-                                          .body    = m->body,
-                                          .late    = t->late,
-                                          .ruling  = rulings_at(t->rulings, i)});
+        scan_message(all, w,
+                     &(struct entry){.lsn     = t->lsn + i,
+                                     .mark    = {b->stream, b->first + i},
+                                     .lamport = b->lamport_first + i,
+                                     .wall    = b->wall,
+                                     .origin  = origin,
+                                     .topic   = m->topic,
+                                     .headers = m->headers,
+                                     .body    = m->body,
+                                     .late    = t->late,
+                                     .ruling  = rulings_at(t->rulings, i)});
     }
     return true;
+}
+
+/* Nothing before the earliest member's position is of use. */
+static void
+skip_to_members(struct sweep *w)
+{
+    uint64_t first = UINT64_MAX;
+    LIST_EACH(at, &w->members)
+    {
+        uint64_t lsn = LIST_OF(at, struct sweep_member, in)->lsn;
+        if (lsn <= w->lsn)
+            return;
+        first = lsn < first ? lsn : first;
+    }
+    if (first != UINT64_MAX)
+        w->lsn = first;
 }
 
 /* Scans one turn's share of the messages in memory.  Returns true if the next messages have to be
  * read from disk. */
 static bool
-scan_tail(struct sessions *all, const struct journal *j, struct mono now)
+scan_tail(struct sessions *all, struct sweep *w, const struct journal *j, struct mono now)
 {
-    struct sweep *w    = &all->sweep;
-    uint32_t      left = SCANNED_AT_ONCE;
+    uint32_t left = SCANNED_AT_ONCE;
+    skip_to_members(w);
     while (left > 0) {
         bool is_over =
             w->lsn > j->durable_lsn || list_is_empty(&w->members) || w->bytes > FOUND_BYTES;
@@ -237,7 +320,7 @@ scan_tail(struct sessions *all, const struct journal *j, struct mono now)
         if (w->lsn > j->durable_lsn)
             w->rest_ends = mono_min(mono_after(now, 2 * mono_since(now, w->began)),
                                     mono_after(now, SWEEP_REST_MS_MAX));
-        if (is_over || !scan_batch(all, j, t, &left)) {
+        if (is_over || !scan_batch(all, w, j, t, &left)) {
             w->state = SWEEP_ENDING;
             return false;
         }
@@ -246,84 +329,169 @@ scan_tail(struct sessions *all, const struct journal *j, struct mono now)
 }
 
 static void
-give_pages(struct sessions *all)
+give_pages(struct sessions *all, struct sweep *w)
 {
-    struct sweep *w = &all->sweep;
-    for (uint32_t i = 0; i < GIVEN_AT_ONCE && !list_is_empty(&w->members); i++)
-        give_page(all, LIST_OF(w->members.next, struct sweep_member, in), w->lsn);
+    for (uint32_t i = 0; i < GIVEN_AT_ONCE && !list_is_empty(&w->members); i++) {
+        struct sweep_member *c = LIST_OF(w->members.next, struct sweep_member, in);
+        if (c->lsn == w->lsn) /* the sweep cannot pass this place, so the session reads alone */
+            give_page(all, c, w->lsn);
+        else
+            release_member(all, c);
+    }
     if (list_is_empty(&w->members))
         w->state = SWEEP_IDLE;
 }
 
-/* ---- turns ---- */
+/* ---- crowds ---- */
 
+/* A session that reads a few messages, or only counts them, has a cheaper way. */
 static bool
 may_join(const struct session *s)
 {
-    return s->lsn > 0 && s->until == 0 && !s->is_alone;
+    return s->until == 0 && !s->is_alone && s->read_count_max == 0 && !s->counts;
 }
 
-/* When many sessions want to read from disk, one read can serve them all. */
+/* The index of `counts` says whether the filters are exact. */
+static void
+count_readers(const struct list *sessions, uint32_t counts[2])
+{
+    LIST_EACH(at, sessions)
+    {
+        const struct session *s = LIST_OF(at, struct session, wants_disk);
+        counts[session_is_exact(s)] += may_join(s);
+    }
+}
+
 void
 sweep_gather_readers(struct sessions *all)
 {
-    uint32_t count = 0;
+    uint32_t counts[2] = {0};
+    count_readers(&all->wants_disk, counts);
+    count_readers(&all->reading, counts);
+    const bool is_crowd[2] = {counts[0] >= SWEEP_READERS, counts[1] >= SWEEP_EXACT_READERS};
     LIST_EACH(at, &all->wants_disk)
     {
-        count += may_join(LIST_OF(at, struct session, wants_disk));
-        if (count == SWEEP_READERS)
-            break;
-    }
-    if (count < SWEEP_READERS && all->sweep.state == SWEEP_IDLE)
-        return;
-    LIST_EACH(at, &all->wants_disk)
-    {
-        if (!may_join(LIST_OF(at, struct session, wants_disk)))
+        struct session *s = LIST_OF(at, struct session, wants_disk);
+        if (!may_join(s) || !is_crowd[session_is_exact(s)])
             continue;
-        list_remove(at);
-        list_push_back(&all->sweep.waiting, at);
+        s->seeks_lsn |= s->lsn == 0;
+        if (!s->seeks_lsn)
+            list_move_back(&all->sweep.waiting, at);
     }
 }
 
-/* Starts a sweep with the first waiting session, and all others within SWEEP_NEAR of it. */
+/* ---- turns ---- */
+
 static void
-begin_sweep(struct sessions *all)
+drop_union(struct sweep *w)
 {
-    struct sweep *w     = &all->sweep;
-    uint64_t      first = LIST_OF(w->waiting.next, struct session, wants_disk)->lsn;
-    w->state            = SWEEP_SCANNING;
-    w->lsn              = first;
-    w->stamp            = 0;
+    blob_drop(w->filters);
+    w->filters = NULL;
+}
+
+/* The store remembers its verdicts on topics for each set of filters, so a new union is costly. */
+static void
+make_union(struct sessions *all, struct sweep *w, const struct journal *j)
+{
+    drop_union(w);
+    w->filters     = filters_new(NULL, 0);
+    w->filters_lsn = j->durable_lsn;
+    w->unwanted    = 0;
+    LIST_EACH(at, &w->members)
+    {
+        struct sweep_member  *c   = LIST_OF(at, struct sweep_member, in);
+        const struct filters *own = c->session->filters;
+        if (w->filters->count < UNION_FILTERS_MAX && w->filters->shapes.count < UNION_SHAPES_MAX)
+            filters_change(&w->filters, &(struct filter_change){own->at, NULL, own->count, 0});
+        else
+            release_member(all, c);
+    }
+}
+
+static void
+begin_sweep(struct sweep *w, struct mono now)
+{
+    w->state = SWEEP_SCANNING;
+    w->began = now;
+    w->lsn = w->stamp = 0;
     vector_fini(&w->scanned);
     LIST_EACH(at, &w->waiting)
     {
-        struct session *s = LIST_OF(at, struct session, wants_disk);
-        if (s->lsn + SWEEP_NEAR < first || s->lsn > first + SWEEP_NEAR)
-            continue;
         list_remove(at);
-        w->lsn = s->lsn < w->lsn ? s->lsn : w->lsn;
-        add_member(w, s);
+        add_member(w, LIST_OF(at, struct session, wants_disk));
     }
+}
+
+/* Returns true if the sweep needs the disk. */
+static bool
+advance_sweep(struct sessions *all, struct sweep *w, const struct journal *j, struct mono now)
+{
+    if (w->state == SWEEP_IDLE && !list_is_empty(&w->waiting) && mono_reached(now, w->rest_ends))
+        begin_sweep(w, now);
+    if (w->state == SWEEP_ENDING) {
+        drop_union(w);
+        give_pages(all, w);
+    }
+    return w->state == SWEEP_SCANNING && scan_tail(all, w, j, now);
 }
 
 bool
 sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read)
 {
     struct sweep *w = &all->sweep;
-    if (w->state == SWEEP_IDLE && !list_is_empty(&w->waiting) && mono_reached(now, w->rest_ends)) {
-        w->began = now;
-        begin_sweep(all);
-    }
-    if (w->state == SWEEP_ENDING)
-        give_pages(all);
-    if (w->state != SWEEP_SCANNING || !scan_tail(all, j, now))
+    if (advance_sweep(all, &all->tail_sweep, j, now))
+        all->tail_sweep.state = SWEEP_ENDING; /* its members have fallen out of the tail */
+    if (!advance_sweep(all, w, j, now))
         return false;
+    if (!w->filters || w->lsn > w->filters_lsn || w->unwanted > UNWANTED_MAX + w->filters->count)
+        make_union(all, w, j);
     w->state = SWEEP_READING;
     *read    = (struct read){.start     = READ_AT_LSN,
                              .lsn       = w->lsn,
-                             .lsn_last  = j->durable_lsn,
+                             .lsn_last  = w->filters_lsn,
+                             .want      = session_wants,
+                             .want_ctx  = w->filters,
                              .bytes_max = READ_BYTES,
-                             .count_max = READ_COUNT};
+                             .count_max = READ_COUNT,
+                             .is_shared = true};
+    return true;
+}
+
+/* Retention has removed the log before `front`.  The members from there learn of their gaps with a
+ * short read of their own. */
+static void
+pass_removed(struct sessions *all, struct sweep *w, uint64_t front)
+{
+    LIST_EACH(at, &w->members)
+    {
+        struct sweep_member *c = LIST_OF(at, struct sweep_member, in);
+        if (c->lsn >= front)
+            continue;
+        c->session->seeks_lsn = true;
+        release_member(all, c);
+    }
+    w->lsn = front;
+}
+
+/* Returns false if the sweep has to end within the page. */
+static bool
+scan_page(struct sessions *all, struct sweep *w, const struct page *page)
+{
+    if (page->lsn_first > w->lsn)
+        pass_removed(all, w, page->lsn_first);
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct entry *e = &page->entry[i];
+        w->lsn                = e->lsn;
+        if (w->bytes > FOUND_BYTES || (e->topic.n == 0 && page->damage_count > 0))
+            return false;
+        if (e->topic.n == 0)
+            scan_gap(w, e);
+        else
+            scan_message(all, w, e);
+    }
+    for (uint32_t i = 0; i < page->scanned_count; i++)
+        note_scanned(w, page->scanned[i], page->stamp);
+    w->lsn = page->lsn_next;
     return true;
 }
 
@@ -332,22 +500,22 @@ sweep_on_page(struct sessions *all, struct page *page)
 {
     struct sweep *w = &all->sweep;
     CHECK(w->state == SWEEP_READING);
-    w->state = page ? SWEEP_SCANNING : SWEEP_ENDING;
-    for (uint32_t i = 0; page && i < page->count && w->state == SWEEP_SCANNING; i++) {
-        if (page->entry[i].gap_to != 0 || w->bytes > FOUND_BYTES)
-            w->state = SWEEP_ENDING;
-        else
-            scan_message(all, &page->entry[i]);
-    }
-    if (w->state == SWEEP_SCANNING)
-        w->lsn = page->lsn_next;
+    w->state = page && scan_page(all, w, page) ? SWEEP_SCANNING : SWEEP_ENDING;
+    while (!page && !list_is_empty(&w->members))
+        give_page(all, LIST_OF(w->members.next, struct sweep_member, in), w->lsn);
     page_drop(page);
 }
 
-struct mono
-sweep_deadline(const struct sweep *w)
+static struct mono
+find_deadline(const struct sweep *w)
 {
     if (w->state == SWEEP_IDLE)
         return list_is_empty(&w->waiting) ? MONO_NEVER : w->rest_ends;
     return w->state == SWEEP_READING ? MONO_NEVER : (struct mono){0};
+}
+
+struct mono
+sweep_deadline(const struct sessions *all)
+{
+    return mono_min(find_deadline(&all->sweep), find_deadline(&all->tail_sweep));
 }

@@ -62,7 +62,7 @@ subscribe_all(struct crowd *c)
     for (uint32_t i = 0; i < SESSIONS; i++) {
         snprintf(c->filter[i], sizeof *c->filter,
                  i == DENSE ? "#"
-                 : i % 2    ? "t/%u"
+                 : i % 2    ? "t/%u/#"
                             : "+/%u",
                  i / 2);
         c->s[i]    = subscribe(&c->d, c->filter[i], i + 1);
@@ -129,7 +129,7 @@ end_crowd(struct crowd *c)
         if (c->s[i])
             assert_cursor(&c->d, c->s[i], &c->d.j.visible);
     }
-    assert_true(sweep_deadline(&c->d.all.sweep).ms == MONO_NEVER.ms);
+    assert_true(sweep_deadline(&c->d.all).ms == MONO_NEVER.ms);
     close_desk(&c->d);
 }
 
@@ -175,6 +175,43 @@ one_read_does_for_all(void **state)
         take_turn(c);
     assert_true(c->sweeps > 0 && c->reads < 2 * SESSIONS);
     end_crowd(c);
+    mem_free(c);
+}
+
+static struct session *
+begin_lagging(struct crowd *c, const char *filter, uint64_t lsn)
+{
+    struct session *s = subscribe(&c->d, filter, 1);
+    struct entry    e;
+    session_start_lsn(&c->d.all, s, &c->d.j, lsn);
+    assert_int_equal(session_pull(&c->d.all, s, &c->d.j, &e), ERR_BUSY);
+    return s;
+}
+
+/* Broken if a client that reads one topic, or lags only a little, waits for a returning fleet. */
+static void
+others_do_not_wait_for_the_disk_sweep(void **state)
+{
+    (void)state;
+    struct crowd *c = mem_new(sizeof *c);
+    struct writer w = writer_of(7);
+    struct read   r;
+    open_crowd(c, 1, 100000);
+    while (tail_at(&c->d.j.tail, 1) || c->d.j.lsn < 3000)
+        store(&c->d, write_batch(&w, (struct writing){.topic = "noise/x", .count = 16}));
+    for (uint32_t i = 0; i < SWEEP_READERS; i++)
+        begin_lagging(c, "none/#", 1);
+    struct session *exact = begin_lagging(c, "none", 1);
+    sweep_gather_readers(&c->d.all);
+    assert_ptr_equal(sessions_next_read(&c->d.all, &c->d.j, &r), exact);
+    assert_true(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
+
+    struct session *recent =
+        begin_lagging(c, "none/#", c->d.j.lsn - SWEEP_MISSED - SWEEP_LEFT - 64);
+    for (int turns = 0; turns < 3; turns++)
+        assert_false(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
+    assert_int_equal(session_pull(&c->d.all, recent, &c->d.j, &(struct entry){0}), ERR_MORE);
+    close_desk(&c->d);
     mem_free(c);
 }
 
@@ -235,7 +272,7 @@ what_is_found_has_a_limit(void **state)
         for (uint32_t i = 0; i < CLIENTS; i++)
             found += s[i]->page ? (size_t)s[i]->page->count * BODY : 0;
         assert_true(found > BODY * CLIENTS && found < LIMIT);
-        while (mono_reached(c->now, sweep_deadline(&c->d.all.sweep)))
+        while (mono_reached(c->now, sweep_deadline(&c->d.all)))
             assert_false(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
         close_desk(&c->d);
         mem_free(c);
@@ -256,15 +293,15 @@ a_sweep_is_followed_by_a_rest(void **state)
     for (uint32_t round = 0; round < 2; round++) {
         const struct mono ended = c->now;
         for (uint32_t i = 0; i < SWEEP_READERS; i++) {
-            struct session *s = subscribe(&c->d, "none", 1);
+            struct session *s = subscribe(&c->d, "none/#", 1);
             session_start_lsn(&c->d.all, s, &c->d.j, 1);
             assert_int_equal(session_pull(&c->d.all, s, &c->d.j, &e), ERR_BUSY);
         }
         sweep_gather_readers(&c->d.all);
         for (; !sweep_turn(&c->d.all, &c->d.j, c->now, &r); c->now.ms++)
-            assert_int_equal(sweep_deadline(w).ms, ended.ms + 20);
+            assert_int_equal(sweep_deadline(&c->d.all).ms, ended.ms + 20);
         assert_int_equal(c->now.ms, ended.ms + 20 * round);
-        assert_true(sweep_deadline(w).ms == MONO_NEVER.ms);
+        assert_true(sweep_deadline(&c->d.all).ms == MONO_NEVER.ms);
         c->now.ms += 10;
         while (w->state != SWEEP_IDLE) {
             if (w->state == SWEEP_READING)
@@ -282,6 +319,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_gets_what_it_wants),
         cmocka_unit_test(one_read_does_for_all),
+        cmocka_unit_test(others_do_not_wait_for_the_disk_sweep),
         cmocka_unit_test(long_messages_are_not_copied),
         cmocka_unit_test(what_is_found_has_a_limit),
         cmocka_unit_test(a_sweep_is_followed_by_a_rest),

@@ -231,6 +231,10 @@ struct read {
     /* Messages: only their number matters.  The last entry of the page may then stand for a run of
      * them: it has no topic, one of the marks that were scanned, and their number in `lost`. */
     bool counts;
+    bool only_seeks; /* no message is scanned, so the page has only the gaps at the log's front */
+    /* The page is for many sessions (core/delivery/sweep.h).  Each erased message is then a gap of
+     * its own, with its topic, and the page begins at the log's front, without gaps before it. */
+    bool is_shared;
 };
 
 /* A stored batch that cannot be read as it was sealed. */

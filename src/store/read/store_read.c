@@ -514,7 +514,11 @@ find_start(struct store_reader *r, const struct read *read, struct page_maker *p
         e = lower_front(r, read);
     if (at_front && page->lsn_first > r->log_first && read->start != READ_AT_LSN)
         page->lsn_first = r->log_first;
+    if (read->is_shared && page->lsn_first < r->log_first)
+        page->lsn_first = r->log_first;
     page->lsn_next = page->lsn_first;
+    if (read->only_seeks && page->lsn_next < r->log_first)
+        page->lsn_next = r->log_first;
     if (e == ERR_OK && read->start == READ_SINCE)
         e = read_vector_before(r, page->lsn_first, &page->before);
     return e;
@@ -552,8 +556,9 @@ put_floors(struct store_reader *r, const struct read *read, struct page_maker *p
 static bool
 says_floors(const struct store_reader *r, const struct read *read)
 {
-    return !read->batches && (read->start == READ_AT_VECTOR ||
-                              (read->start == READ_AT_LSN && read->lsn < r->log_first));
+    return !read->batches && !read->is_shared &&
+           (read->start == READ_AT_VECTOR ||
+            (read->start == READ_AT_LSN && read->lsn < r->log_first));
 }
 
 /* ---- the call ---- */
@@ -578,7 +583,7 @@ read_log(struct store_reader *r, const struct read *read, struct page_maker *pag
     r->floors_said = says_floors(r, read);
     if (e == ERR_OK && r->floors_said)
         e = put_floors(r, read, page);
-    if (e == ERR_OK)
+    if (e == ERR_OK && !read->only_seeks)
         e = read->batches ? scan_batches(r, read, page) : scan_messages(r, read, page);
     return e;
 }

@@ -61,7 +61,7 @@ enum reading {
 enum {
     ORIGINS_CACHED = 64,
     NAMES_CACHED   = 64,
-    VERDICTS_MAX   = 16,
+    VERDICTS_MAX   = 128,
     MARKS_KEPT     = 256,
     STRAYS_MAX     = 64,   /* rows passed over where a log begins */
     FRONT_SEARCHED = 1024, /* lsns there, for messages of a batch that may lie before them */

@@ -253,9 +253,11 @@ take_row(struct scan *s, sqlite3_stmt *q, bool named)
         e.gap_to      = e.mark.seq;
         e.gap_expired = (flags & ROW_FINAL) != 0;
         wanted |= err != ERR_OK;
-        bool clears = wanted && e.ruling == RULING_CLEARS && !(flags & ROW_DELETED) &&
-                      wanted_name(s->r, s->page, sql_u64(q, 4), &e.topic) == ERR_OK;
-        return wanted ? put_gap(s, &e, !clears) : ERR_OK;
+        if (e.ruling != RULING_CLEARS || flags & ROW_DELETED)
+            e.ruling = RULING_NONE;
+        bool is_named = wanted && (e.ruling == RULING_CLEARS || s->read->is_shared) &&
+                        wanted_name(s->r, s->page, sql_u64(q, 4), &e.topic) == ERR_OK;
+        return wanted ? put_gap(s, &e, !is_named && !s->read->is_shared) : ERR_OK;
     }
     if (err == ERR_OK && (wanted || named))
         err = take_text(s, q, &e, &fits);
