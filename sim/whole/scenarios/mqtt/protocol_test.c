@@ -89,4 +89,22 @@ SCENARIO(mqtt_3_1_is_as_lax_as_at_mosquitto)
     is_disconnected(strict);
 }
 
+/* SUBACK and UNSUBACK grow with the number of filters, and would exceed the client's buffer. */
+SCENARIO(no_answer_exceeds_the_maximum_packet_size)
+{
+    const char *filters = "filter=t";
+    start_cluster(1);
+    for (int i = 1; i < 11; i++)
+        filters = text_of("%s filter=t%d", filters, i);
+    struct actor *tiny = connects(A, "client=tiny expiry=60 maximum_packet_size=16");
+    sends(tiny, "SUBSCRIBE %s", filters);
+    receives(tiny, "SUBACK");
+    sends(tiny, "SUBSCRIBE %s filter=u", filters);
+    receives(tiny, "DISCONNECT reason=0x95");
+    reconnects(tiny, A, "present=1");
+    sends(tiny, "UNSUBSCRIBE %s filter=u", filters);
+    receives(tiny, "DISCONNECT reason=0x95");
+    is_disconnected(dials(A, "client=tinier maximum_packet_size=4 will_topic=$hearsay/x"));
+}
+
 SCENARIOS_MAIN

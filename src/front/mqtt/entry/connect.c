@@ -32,20 +32,29 @@
 
 enum { CLIENT_ID_BYTES = 8 + DIGITS_HEX64 };
 
+static uint32_t
+property_number(struct str properties, enum mqtt_property_id id, uint32_t otherwise)
+{
+    struct mqtt_property p;
+    return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
+}
+
 /* ---- CONNACK ---- */
 
 void
-mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
+mqtt_refuse_connect(struct conn *c, const struct mqtt_connect *k, uint8_t reason, const char *why)
 {
+    enum { BARE_BYTES = 5, BYTES_BESIDE_TEXT = 16 }; /* of a CONNACK without and with a text */
+    uint32_t bytes_max = property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     struct mqtt_writer w;
     mqtt_server_of(c)->counts.refused++;
-    if (version == 0)
+    if (k->version == 0 || bytes_max < BARE_BYTES)
         return;
-    mqtt_begin(&w, conn_out(c), version, MQTT_CONNACK, 0);
+    mqtt_begin(&w, conn_out(c), k->version, MQTT_CONNACK, 0);
     mqtt_put_u8(&w, 0);
-    mqtt_put_u8(&w, version == MQTT_5 ? reason : mqtt_return_code(reason));
+    mqtt_put_u8(&w, k->version == MQTT_5 ? reason : mqtt_return_code(reason));
     mqtt_properties_begin(&w);
-    if (why)
+    if (why && strlen(why) + BYTES_BESIDE_TEXT <= bytes_max)
         mqtt_put_string(&w, MQTT_REASON_STRING, str_of(why));
     mqtt_properties_end(&w);
     mqtt_end(&w);
@@ -61,7 +70,8 @@ choose_keep_alive_s(const struct conn *c, const struct mqtt_connect *k)
 }
 
 /* Writes a successful CONNACK.  Returns false, and writes nothing, if the packet would exceed the
- * client's Maximum Packet Size (MQTT-3.1.2-24). */
+ * client's Maximum Packet Size (MQTT-3.1.2-24).  So a client that is accepted has room for every
+ * packet of a fixed size, and only PUBLISH, SUBACK and UNSUBACK need checks of their own. */
 static bool
 accept_connect(struct conn *c, const struct mqtt_conn *m, const struct mqtt_connect *k,
                bool is_present)
@@ -95,24 +105,13 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, const struct mqtt_conn
 
 /* ---- checking the packet ---- */
 
-static uint32_t
-property_number(struct str properties, enum mqtt_property_id id, uint32_t otherwise)
-{
-    struct mqtt_property p;
-    return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
-}
-
-/* Refuses the CONNECT, and reports it.  `why` may be NULL (explain.h).  The client does not get the
- * text if it would make CONNACK exceed its Maximum Packet Size. */
+/* Refuses the CONNECT, and reports it.  `why` may be NULL (explain.h). */
 static void
 refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, const char *why)
 {
-    enum { CONNACK_BYTES = 16 }; /* length without the text */
-    bool fits = why && strlen(why) + CONNACK_BYTES <=
-                           property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     mqtt_explain_connect(c, k, reason, why);
     conn_set_end_code(c, "refused");
-    mqtt_refuse_connect(c, k->version, reason, fits ? why : NULL);
+    mqtt_refuse_connect(c, k, reason, why);
 }
 
 /* Section 1.5.4 allows the broker to refuse these.  The decoder has checked that the id is UTF-8.

@@ -11,6 +11,7 @@
  * overtakes_publish(). */
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/varint.h"
 #include "core/types/types_large.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/control/claim.h"
@@ -106,6 +107,16 @@ overtakes_publish(const struct mqtt_conn *m, const struct mqtt_packet *p)
     return p->type == MQTT_PUBREL && is_pubrec_unsent(m, p->id);
 }
 
+/* Returns true if the packet's SUBACK or UNSUBACK would exceed the client's Maximum Packet Size
+ * (MQTT-3.1.2-24).  That answer can be neither split nor shortened. */
+static bool
+is_answer_too_large(const struct mqtt_conn *m, const struct mqtt_packet *p)
+{
+    enum { ID_AND_PROPERTIES_BYTES = 3 };
+    size_t body_bytes = ID_AND_PROPERTIES_BYTES + p->filter_count;
+    return p->filter_count > 0 && 1 + varint_bytes(body_bytes) + body_bytes > m->bytes_max;
+}
+
 /* Handles one packet.  BUSY means that the packet must stay in the input and be handled again.  Any
  * other error closes the conn. */
 static enum err
@@ -113,6 +124,11 @@ handle_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     if (p->type != MQTT_PUBLISH && overtakes_publish(m, p))
         return ERR_BUSY;
+    if (is_answer_too_large(m, p))
+        return mqtt_fail_with_text(c, m, MQTT_PACKET_TOO_LARGE,
+                                   "the answer to its SUBSCRIBE or UNSUBSCRIBE would exceed its "
+                                   "Maximum Packet Size; raise that in the client, or send fewer "
+                                   "filters in each packet");
     switch (p->type) {
     case MQTT_CONNECT:
         return mqtt_connect(c, m, p);
@@ -154,7 +170,7 @@ refuse_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
 {
     mqtt_explain_packet(c, p, bytes_max);
     if (!m->session && p->type == MQTT_CONNECT)
-        mqtt_refuse_connect(c, p->connect.version, p->reason, NULL);
+        mqtt_refuse_connect(c, &p->connect, p->reason, NULL);
     return mqtt_fail(c, m, p->reason);
 }
 

@@ -49,9 +49,11 @@ void mqtt_web_on_finishing(struct conn *c);
 MUST_USE enum err mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 
 /* Counts a refused CONNECT, and writes a CONNACK with this reason, or with the closest return code
- * before MQTT 5.0.  Writes nothing if `version` is 0, which means unknown.  `why` becomes the
- * Reason String, and may be NULL.  The caller closes the conn. */
-void mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why);
+ * before MQTT 5.0.  Writes nothing if k->version is 0, which means unknown.  `why` becomes the
+ * Reason String, and may be NULL.  The text, or the whole packet, is left out if it would exceed
+ * the client's Maximum Packet Size.  The caller closes the conn. */
+void mqtt_refuse_connect(struct conn *c, const struct mqtt_connect *k, uint8_t reason,
+                         const char *why);
 
 /* ---- publish.c ---- */
 
