@@ -127,8 +127,12 @@ struct mqtt_packet {
     union {
         struct mqtt_connect connect;
         struct mqtt_publish publish;
-        struct str          filters;     /* SUBSCRIBE, UNSUBSCRIBE: see mqtt_filter_next() */
         bool                has_session; /* CONNACK: Session Present */
+        struct {                         /* SUBSCRIBE and UNSUBSCRIBE */
+            struct str filters;          /* see mqtt_filter_next() */
+            /* The filter for whose text mqtt_get() has refused the packet; otherwise p is NULL. */
+            struct str bad_filter;
+        };
     };
 };
 

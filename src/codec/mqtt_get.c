@@ -111,14 +111,18 @@ read_binary(struct reader *r)
     return read_bytes(r, read_number(r, 2));
 }
 
-/* Reads a string, which must be valid UTF-8 (MQTT-1.5.4-1) without U+0000 (MQTT-1.5.4-2). */
+/* A string must be valid UTF-8 (MQTT-1.5.4-1) without U+0000 (MQTT-1.5.4-2). */
+static inline bool
+is_text(struct str s)
+{
+    return utf8_is_ascii_from(s, ' ') || (utf8_is_valid(s) && !memchr(s.p, 0, s.n));
+}
+
 static struct str
 read_text(struct reader *r)
 {
     struct str s = read_binary(r);
-    if (utf8_is_ascii_from(s, ' '))
-        return s;
-    if (!utf8_is_valid(s) || memchr(s.p, 0, s.n))
+    if (!is_text(s))
         set_error(r, MQTT_MALFORMED);
     return s;
 }
@@ -153,19 +157,18 @@ read_topic(struct reader *r)
     return s;
 }
 
-/* Reads a topic filter.  A wildcard must fill a whole level, and '#' must be the last level
+/* A topic filter is not empty.  A wildcard must fill a whole level, and '#' must be the last level
  * (MQTT-4.7.1-1, MQTT-4.7.1-2). */
-static struct str
-read_filter_text(struct reader *r)
+static bool
+is_filter(struct str s)
 {
-    struct str s = read_text(r);
     for (size_t i = 0; i < s.n; i++) {
         bool begins = i == 0 || s.p[i - 1] == '/', ends = i + 1 == s.n;
         if ((s.p[i] == '#' && !(begins && ends)) ||
             (s.p[i] == '+' && !(begins && (ends || s.p[i + 1] == '/'))))
-            set_error(r, MQTT_MALFORMED);
+            return false;
     }
-    return s;
+    return s.n > 0 && is_text(s);
 }
 
 /* ---- properties ---- */
@@ -448,12 +451,15 @@ read_disconnect(struct reader *r, struct mqtt_packet *p, uint8_t version)
 
 enum { OPTION_QOS = 0x03, OPTION_NO_LOCAL = 0x04, OPTION_AS_PUBLISHED = 0x08, OPTION_3_1_1 = 0x03 };
 
+/* Sets *bad_text if the filter's text is the packet's first error. */
 static void
-read_filter(struct reader *r, bool has_options, struct mqtt_filter *f)
+read_filter(struct reader *r, bool has_options, struct mqtt_filter *f, struct str *bad_text)
 {
-    *f = (struct mqtt_filter){.text = read_filter_text(r)};
-    if (f->text.n == 0)
+    *f = (struct mqtt_filter){.text = read_binary(r)};
+    if (r->error == 0 && !is_filter(f->text)) {
+        *bad_text = f->text;
         set_error(r, MQTT_MALFORMED);
+    }
     if (!has_options)
         return;
     uint8_t options        = (uint8_t)read_number(r, 1);
@@ -476,7 +482,7 @@ read_filters(struct reader *r, struct mqtt_packet *p, uint8_t version)
         return;
     do {
         struct mqtt_filter f;
-        read_filter(r, p->type == MQTT_SUBSCRIBE, &f);
+        read_filter(r, p->type == MQTT_SUBSCRIBE, &f, &p->bad_filter);
         if (version < MQTT_5 && (f.no_local || f.retain_as_published || f.retain_handling > 0))
             set_error(r, MQTT_MALFORMED);
         if (f.no_local && str_starts(f.text, STR("$share/"))) /* MQTT-3.8.3-4 */
@@ -492,7 +498,7 @@ mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_f
     struct reader r = {.in = *filters};
     if (r.in.n == 0)
         return false;
-    read_filter(&r, p->type == MQTT_SUBSCRIBE, f);
+    read_filter(&r, p->type == MQTT_SUBSCRIBE, f, &(struct str){0});
     *filters = r.in;
     return r.error == 0;
 }

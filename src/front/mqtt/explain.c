@@ -99,6 +99,19 @@ mqtt_explain_closing(struct conn *c, uint8_t reason, const char *why)
     report_reason(c, (struct refusal){.kind = REFUSAL_CLOSED}, reason, why);
 }
 
+/* Returns what is wrong with a filter, which may be that of a share. */
+static const char *
+describe_bad_filter(struct str text)
+{
+    struct str name, filter;
+    if (!mqtt_share_split(text, &name, &filter))
+        return filter_problem(text);
+    if (topic_problem(name))
+        return "the NAME in $share/NAME/FILTER must be 1 to 512 bytes of UTF-8, without '+', '#' "
+               "and control characters";
+    return filter.n == 0 ? "the FILTER in $share/NAME/FILTER is missing" : filter_problem(filter);
+}
+
 void
 mqtt_explain_packet(struct conn *c, const struct mqtt_packet *p, size_t bytes_max)
 {
@@ -114,6 +127,12 @@ mqtt_explain_packet(struct conn *c, const struct mqtt_packet *p, size_t bytes_ma
         r.client = p->connect.client;
     if (p->type == MQTT_PUBLISH && m->session)
         r.topic = p->publish.topic;
+    if ((p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE) && p->bad_filter.p) {
+        r.topic = p->bad_filter;
+        conn_report_refusal(c, &r, "its %s has an invalid filter: %s", name[p->type],
+                            describe_bad_filter(p->bad_filter));
+        return;
+    }
     if (p->reason != MQTT_PACKET_TOO_LARGE) {
         conn_report_refusal(c, &r, "it sent a bad %s: %s", name[p->type], e->text);
         return;
@@ -172,7 +191,7 @@ void
 mqtt_explain_filter(struct conn *c, struct str filter, uint8_t reason, const char *why)
 {
     if (reason == MQTT_FILTER_INVALID)
-        why = filter_problem(filter);
+        why = describe_bad_filter(filter);
     else if (reason == MQTT_NOT_AUTHORIZED && str_holds(filter, STR("$hearsay/")))
         why = "the topics below $hearsay/ belong to the broker; choose another filter";
     else if (reason == MQTT_NOT_AUTHORIZED)
