@@ -44,6 +44,7 @@
 #include "front/mqtt/subscriptions.h"
 #include "front/mqtt/timing.h"
 #include "front/mqtt/visits.h"
+#include "front/mqtt/window.h"
 #include "front/take.h"
 
 enum {
@@ -369,6 +370,12 @@ struct resubscribe {
     struct str text[];
 };
 
+/* The window of a client that states no Receive Maximum, and the timer that widens it. */
+struct pacing {
+    struct window     window;
+    struct loop_timer timer;
+};
+
 struct mqtt_conn {
     /* NULL before CONNECT, and while the conn closes. */
     struct mqtt_session *session;
@@ -450,6 +457,8 @@ struct mqtt_conn {
     /* How many more messages may be in flight to the client, and its Receive Maximum. */
     uint32_t quota, quota_max;
 
+    const struct pacing *pacing; /* lazy, and used only with is_paced */
+
     /* The client's publishes with QoS 1 or 2 whose handshakes are not complete. */
     uint32_t incoming_in_flight;
 
@@ -462,6 +471,9 @@ struct mqtt_conn {
     /* is_bridge: the client is a Mosquitto bridge.  is_paused: the conn is not read, because a
      * packet has to wait. */
     bool is_bridge, is_paused;
+
+    /* The client has stated no Receive Maximum. */
+    bool is_paced;
 
     /* A publish has failed, and the conn is about to be closed so that the client resends it.  No
      * later publish may be stored, or it would overtake that one. */

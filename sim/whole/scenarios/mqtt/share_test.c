@@ -670,8 +670,13 @@ SCENARIO(a_share_holds_65536_messages_in_flight)
     enum { LIMIT = 65536, WINDOW = 4096, BEYOND = 10 };
     start_cluster(2);
     struct actor *source = connects(A, "client=source");
-    while (member_count <= LIMIT / WINDOW)
-        line_hold(line_of(joins(A, 0, 1, true)), true, false);
+    while (member_count <= LIMIT / WINDOW) {
+        struct actor *a = connects(A, "client=member%u receive_maximum=%d", member_count, WINDOW);
+        subscribes(a, "filter=$share/g/jobs qos=1");
+        acknowledges(a, true);
+        line_hold(line_of(a), true, false);
+        members[member_count++] = a;
+    }
     for (; published < LIMIT + BEYOND; published++) {
         sends(source, "PUBLISH topic=jobs payload=%u qos=1 id=%u", published,
               1 + published % WINDOW);

@@ -150,7 +150,7 @@ resend_flight(struct conn *c, struct mqtt_conn *m, struct sending s, struct flig
         subscriptions_match(&m->session->subscriptions, s.entry->topic, 0, false,
                             &mqtt_server_of(c)->match);
     if (mqtt_write_publish(c, m, &s))
-        mqtt_take_quota(m, flight);
+        mqtt_take_quota(c, m, flight);
     else if (flight_give_up(&m->session->flights, flight))
         resend_pubrel(c, m, flight->id);
 }
@@ -204,7 +204,7 @@ resend_by_marks(struct conn *c, struct mqtt_conn *m)
             continue;
         enum err e =
             flight->has_pubrec ? ERR_NOTFOUND : mqtt_held_fetch(m->session, flight->mark, &message);
-        if (e == ERR_BUSY || (e == ERR_OK && m->quota == 0))
+        if (e == ERR_BUSY || (e == ERR_OK && !mqtt_has_quota(m)))
             return false;
         mqtt_resend(c, m, flight, e == ERR_OK ? message : NULL);
     }
@@ -366,7 +366,8 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
         return;
     if (m->resend->at && m->session->claim && !resend_by_marks(c, m))
         return;
-    while (m->sub && !m->resubscribe && ((m->resend->at && m->quota > 0) || mqtt_may_send(c, m))) {
+    while (m->sub && !m->resubscribe &&
+           ((m->resend->at && mqtt_has_quota(m)) || mqtt_may_send(c, m))) {
         if (m->resend->at && (m->resend->last == 0 || sub_lsn(m->sub) > m->resend->last))
             advance_resend(c, m, UINT64_MAX);
         else if ((!m->resend->at && (!send_earlier_messages(c, m) || deliver_from_cache(c, m))) ||
@@ -384,7 +385,7 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     if (m->session->owed)
         mqtt_winners_request(c, m);
     /* The last pull has passed messages in flight that were deleted, so the loop has more to do. */
-    if (m->resend->at && m->sub && m->quota > 0 && sub_lsn(m->sub) > m->resend->last)
+    if (m->resend->at && m->sub && mqtt_has_quota(m) && sub_lsn(m->sub) > m->resend->last)
         conn_again(c);
     if (m->resend->at && !m->sub)
         advance_resend(c, m, UINT64_MAX);
@@ -434,7 +435,7 @@ finish_flight(struct conn *c, struct mqtt_conn *m, struct flight *flight, uint8_
         mqtt_share_acknowledged(m->session, flight);
     if (is_work)
         mqtt_work_acknowledged(c, flight, reason);
-    m->quota += flight->takes_quota && m->quota < m->quota_max;
+    mqtt_return_quota(c, m, flight);
     flight_end(&m->session->flights, flight);
     mqtt_history_finish_if_acked(m->session);
     return is_work;
@@ -444,7 +445,7 @@ enum err
 mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     struct flight *flight   = flight_find(&m->session->flights, p->id);
-    bool           was_full = !mqtt_may_send(c, m);
+    bool           was_full = !mqtt_may_send(c, m) || !mqtt_has_quota_for_share(m);
     bool           has_room;
     if (flight && !fits_flight(flight, p->type)) {
         /* An inherited flight may come from a copy of the session that lags behind the client. */

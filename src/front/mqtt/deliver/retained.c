@@ -652,7 +652,7 @@ resend_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r)
                                       sizeof *copy, compare_by_mark);
         if (!copy || str_eq(e->headers, STR(ERASED_RETAINED_HEADERS)))
             r->next++; /* a message may have several flights, so a match does not advance */
-        else if (m->quota == 0)
+        else if (!mqtt_has_quota(m))
             return false;
         else
             finish_sought(c, m, copy, server_is_deleted(conn_server(c), e) ? NULL : e);

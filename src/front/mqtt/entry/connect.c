@@ -448,6 +448,7 @@ apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k, uint16_
     m->bytes_max           = property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     m->quota_max           = property_number(k->properties, MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
     m->quota               = m->quota_max;
+    m->is_paced            = property_number(k->properties, MQTT_RECEIVE_MAXIMUM, 0) == 0;
     m->alias_out_max       = (uint16_t)(aliases < MQTT_ALIASES_MAX ? aliases : MQTT_ALIASES_MAX);
     mqtt_read_wanted_properties(m, k->properties);
     /* The limit is one and a half times the Keep Alive (MQTT-3.1.2-22), plus a grace period,

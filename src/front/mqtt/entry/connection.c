@@ -24,6 +24,7 @@
 #include "front/mqtt/entry/packets.h"
 #include "front/mqtt/entry/resent.h"
 #include "front/mqtt/explain.h"
+#include "front/mqtt/output/quota.h"
 #include "front/mqtt/output/sys.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/preparse.h"
@@ -293,6 +294,7 @@ front_open(struct conn *c)
     buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + READ_SLACK_BYTES);
     m->held      = LAZY_ZEROS;
     m->resend    = LAZY_ZEROS;
+    m->pacing    = LAZY_ZEROS;
     m->absence   = LAZY_ZEROS;
     m->ack_first = m->ack_next = mqtt_dedup_first_ref(mqtt_server_of(c));
     conn_deadline(c, mono_after(server_now(conn_server(c)), limits->connect_ms));
@@ -567,6 +569,7 @@ front_close(struct conn *c)
     struct mqtt_conn *m = conn_state(c);
     buf_fini(&m->in);
     mqtt_held_free(m);
+    mqtt_pacing_free(c, m);
     websocket_free(m->web);
     mqtt_filter_request_free(m);
     mem_free(m->resubscribe);

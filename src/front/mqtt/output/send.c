@@ -229,7 +229,7 @@ mqtt_send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
         mqtt_save_lazily(m->session);
     }
     if (flight && is_sent)
-        mqtt_take_quota(m, flight);
+        mqtt_take_quota(c, m, flight);
     else if (flight)
         flight_end(f, flight);
     if (2 * f->count >= f->id_count && f->id_first > 1)
@@ -323,8 +323,8 @@ mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *e)
         mqtt_send_new(c, m, &s);
 }
 
-bool
-mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
+static bool
+is_within_limits(const struct conn *c, const struct mqtt_conn *m)
 {
     const struct flights *f = &m->session->flights;
     /* In a cluster, the next broker needs one free flight while it awaits all the others. */
@@ -335,9 +335,15 @@ mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
 }
 
 bool
+mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
+{
+    return mqtt_has_quota(m) && is_within_limits(c, m);
+}
+
+bool
 mqtt_is_ready_for_new(const struct conn *c)
 {
     const struct mqtt_conn *m = conn_state(c);
     return !conn_is_closing(c) && !conn_is_broken(c) && m->session && !m->resend->at &&
-           mqtt_may_send(c, m);
+           is_within_limits(c, m);
 }

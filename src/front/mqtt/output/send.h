@@ -1,30 +1,32 @@
 /* send.h - writes one PUBLISH to an MQTT client, and notes its flight.
  *
  * The mqtt_send_*() functions write one message that another module has chosen.  Except for
- * mqtt_send_sys(), they require that mqtt_may_send() is true.  They drop a message that has expired
- * (MQTT-3.3.2-5), that exceeds the client's Maximum Packet Size (MQTT-3.1.2-25), or that is a will
- * which was published by mistake (wills/wills.h).  Unless stated otherwise, the QoS is the lower
- * of the message's and the subscription's, and a message with QoS 1 or 2 gets a flight (flight.h).
- * These functions need a conn with a session, and overwrite the scratch memory of struct
- * mqtt_server.
+ * mqtt_send_sys(), they require that mqtt_may_send() or mqtt_is_ready_for_new() is true.  They drop
+ * a message that has expired (MQTT-3.3.2-5), that exceeds the client's Maximum Packet Size
+ * (MQTT-3.1.2-25), or that is a will which was published by mistake (wills/wills.h).  Unless stated
+ * otherwise, the QoS is the lower of the message's and the subscription's, and a message with QoS 1
+ * or 2 gets a flight (flight.h).  These functions need a conn with a session, and overwrite the
+ * scratch memory of struct mqtt_server.
  *
  * To "send" is to queue a packet in the conn's output.  `m` is always conn_state(c). */
 #ifndef FRONT_MQTT_OUTPUT_SEND_H
 #define FRONT_MQTT_OUTPUT_SEND_H
 
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/output/quota.h"
 
 /* Returns true if the client may be sent one more message.  The conn must have a session.  The room
  * in the socket is not checked, but all of these must hold:
  *
- *     - The client's Receive Maximum allows another unacknowledged message.
+ *     - The client may have another unacknowledged message (quota.h).
  *     - The session has fewer flights than mqtt_flights_max(), not counting the awaited ones
  *       (deliver/awaited.h), and a free packet id.
  *     - The held output (persist/save.h) is less than 256 KiB, and includes no large payload. */
 bool mqtt_may_send(const struct conn *c, const struct mqtt_conn *m);
 
 /* Returns true if the conn is not closing, has a session, has no flights left to resend, and
- * mqtt_may_send() is true. */
+ * mqtt_may_send() is true.  The window of window.h is not checked, because it is another one for a
+ * share, and does not apply to a work group. */
 bool mqtt_is_ready_for_new(const struct conn *c);
 
 /* Sets m->wants_id and its like if the properties of a CONNECT or SUBSCRIBE have the user
@@ -97,15 +99,6 @@ static inline uint8_t
 mqtt_lower_qos(const struct mqtt_meta *meta, uint8_t match)
 {
     return meta->qos < match ? meta->qos : match;
-}
-
-/* Only a PUBLISH counts towards the client's Receive Maximum (MQTT-3.3.4-9).  So the end of a
- * flight whose PUBLISH was sent on an earlier connection gives no quota back. */
-static inline void
-mqtt_take_quota(struct mqtt_conn *m, struct flight *flight)
-{
-    m->quota--;
-    flight->takes_quota = true;
 }
 
 #endif

@@ -160,6 +160,7 @@ choose_member(struct mqtt_share *s, uint32_t *next)
         uint32_t             at     = (s->next + i) % s->count;
         struct mqtt_session *member = s->member[at];
         if (!member->conn || !mqtt_is_ready_for_new(member->conn) ||
+            !mqtt_has_quota_for_share(mqtt_conn_of(member)) ||
             !conn_may_join_share(member->conn, s->filter))
             continue;
         if (!chosen || conn_has_room(member->conn)) {
