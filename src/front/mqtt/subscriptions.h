@@ -48,6 +48,8 @@ struct subscription {
 
     uint32_t id;    /* Subscription Identifier, or 0 */
     uint32_t index; /* index in subscriptions.at */
+    /* The SUBSCRIBEs of this connection that have yet to get their retained messages. */
+    uint32_t retained_request_count;
     uint8_t  qos;
 
     /* Two subscription options of MQTT 5.0, and whether the filter has a wildcard. */

@@ -107,4 +107,48 @@ SCENARIO(a_resent_retained_message_keeps_its_subscription_identifier)
     receives(lamp, "PUBLISH payload=on retain=1 dup=1 subscription_id=9");
 }
 
+static void
+retain_states(const char *prefix, int count)
+{
+    struct actor *house = connects(A, "client=house clean");
+    for (int i = 0; i < count; i++)
+        publishes(house, "topic=%s/%d payload=%s%d qos=1 retain", prefix, i, prefix, i);
+    disconnects(house);
+    world_run_for(1000);
+}
+
+/* Of two parts of a program that subscribe to the same filter, one would not learn the state. */
+SCENARIO(each_subscribe_gets_its_retained_messages)
+{
+    start_cluster(1);
+    retain_states("a", 2);
+    struct actor *board = connects(A, "client=board clean");
+    sends(board, "SUBSCRIBE filter=a/# qos=0");
+    sends(board, "SUBSCRIBE filter=a/# qos=0");
+    sends(board, "SUBSCRIBE filter=a/+ qos=0");
+    for (int i = 0; i < 3; i++)
+        receives(board, "SUBACK");
+    for (int i = 0; i < 6; i++)
+        receives(board, "PUBLISH payload=a%d retain=1", i % 2);
+    receives_nothing(board, 1000);
+}
+
+/* A message between the client's position and the beginning of its subscription would come neither
+ * as a retained one nor from the log. */
+SCENARIO(a_lagging_client_that_subscribes_twice_gets_its_retained_messages)
+{
+    start_cluster(1);
+    struct actor *board = connects(A, "client=board clean receive_maximum=1");
+    subscribes(board, "filter=a/# qos=1");
+    retain_states("a", 2);
+    retain_states("b", 1);
+    uint16_t id = receives(board, "PUBLISH payload=a0");
+    subscribes(board, "filter=b/# qos=1");
+    subscribes(board, "filter=b/# qos=1");
+    sends(board, "PUBACK id=%u", id);
+    acknowledges(board, true);
+    world_run_for(1000);
+    expect_text(sorted(payloads(board)), "a1 b0 b0");
+}
+
 SCENARIOS_MAIN

@@ -271,7 +271,7 @@ load_session(struct client_claim *claim, const struct value_head *head)
         if (all == s->shared)
             mqtt_share_rejoin(s, w->filter);
         else if (from->flags & FILTER_WANTS_RETAINED)
-            mqtt_retained_request(s, w, server_lsn(s->server));
+            mqtt_retained_resume(s, w, server_lsn(s->server));
     }
     image_fini(&value.image);
     /* Unless the client connects now, the value has to say since when it is away. */

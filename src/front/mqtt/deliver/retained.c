@@ -159,7 +159,13 @@ mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
     if (!s->retained)
         s->retained = new_sender(s);
     vector_reset(&s->retained->settled);
-    schedule_subscription(s, subscription, upto);
+    if (subscription->retained_request_count == 0) {
+        schedule_subscription(s, subscription, upto);
+    } else {                        /* finish_subscription() begins a further pass */
+        release_pages(s->retained); /* they may lack messages below the new `upto` */
+        subscriptions_set_retained(&s->subscriptions, subscription, upto);
+    }
+    subscription->retained_request_count += subscription->retained_request_count < UINT32_MAX;
 }
 
 void
@@ -167,8 +173,11 @@ mqtt_retained_resume(struct mqtt_session *s, struct subscription *subscription, 
 {
     bool was_repeat = s->is_forked && s->owed && s->owed->scope == OWED_ALL;
     /* A debt waits while the client is ahead, which a new subscription must not do. */
-    if (!was_repeat || mqtt_owed_is_client_ahead(s))
-        mqtt_retained_request(s, subscription, upto);
+    if (was_repeat && !mqtt_owed_is_client_ahead(s))
+        return;
+    if (!s->retained)
+        s->retained = new_sender(s);
+    schedule_subscription(s, subscription, upto);
 }
 
 void
@@ -253,13 +262,22 @@ mqtt_retained_on_arrival(struct mqtt_session *s)
     mqtt_retained_request_skipped(s);
 }
 
+static void
+stop_reading(struct retained_sender *r)
+{
+    release_pages(r);
+    server_timer(r->session->server, &r->timer, MONO_NEVER);
+}
+
+/* Most clients subscribe again when they return, and need the messages only once. */
 void
 mqtt_retained_on_disconnect(struct retained_sender *r)
 {
     if (!r)
         return;
-    release_pages(r);
-    server_timer(r->session->server, &r->timer, MONO_NEVER);
+    stop_reading(r);
+    for (uint32_t i = 0; i < r->session->subscriptions.count; i++)
+        r->session->subscriptions.at[i]->retained_request_count = 0;
 }
 
 void
@@ -267,7 +285,7 @@ mqtt_retained_free(struct retained_sender *r)
 {
     if (!r)
         return;
-    mqtt_retained_on_disconnect(r);
+    stop_reading(r);
     buf_fini(&r->filter);
     buf_fini(&r->from);
     buf_fini(&r->filters);
@@ -311,6 +329,11 @@ next_subscription(struct retained_sender *r)
 static void
 finish_subscription(struct retained_sender *r, struct subscription *subscription)
 {
+    subscription->retained_request_count -= subscription->retained_request_count > 0;
+    if (subscription->retained_request_count > 0) {
+        schedule_subscription(r->session, subscription, subscription->retained_upto);
+        return;
+    }
     if (subscription->past_sent_lsn < r->past_lsn)
         subscription->past_sent_lsn = r->past_lsn;
     subscription->supplied_sent = r->last_supplied;
@@ -581,7 +604,8 @@ mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct p
     r->page = (struct page *)(uintptr_t)page;
     blob_keep(r->page);
     r->is_last = next.n == 0;
-    set_text(&r->from, next);
+    if (!r->is_last)
+        set_text(&r->from, next);
     conn_again(c);
 }
 
@@ -668,8 +692,10 @@ mqtt_retained_resend(struct conn *c, struct mqtt_conn *m)
         set_text(&r->filter, str_of((const char *)buf_str(&r->filters).p));
         if (!await_page(c, r) || !resend_page(c, m, r))
             return false;
-        if (r->is_last)
+        if (r->is_last) {
             buf_consume(&r->filters, r->filter.n + 1);
+            buf_reset(&r->from);
+        }
         drop_page(r);
     }
     while (r->sought_count > 0)

@@ -27,8 +27,9 @@ struct retained_sender;
 
 /* Schedules the retained messages for a subscription of the session.  It sends nothing; the next
  * call of mqtt_deliver() (deliver.h) begins to send them.  `upto` is the lsn from which normal
- * delivery covers the subscription, so only messages with a lower lsn are sent.  If the
- * subscription's retained messages are being sent already, they start again from the first topic.
+ * delivery covers the subscription, so only messages with a lower lsn are sent.  Each
+ * SUBSCRIBE gets all messages (MQTT-3.8.4-4), so a pass for an earlier SUBSCRIBE of the connection
+ * is finished first.  Any other pass starts again from the first topic.
  *
  * The pointer `subscription` is not kept.  The caller may remove the subscription at any time,
  * which cancels its remaining retained messages. */

@@ -237,9 +237,11 @@ static void
 request_retained(struct mqtt_conn *m, struct subscription *subscription, bool is_new)
 {
     struct mqtt_session *s    = m->session;
-    uint64_t             upto = subscription->lsn;
+    uint64_t             upto = 0;
     if (!is_new)
         upto = mqtt_absence_on_subscribe(&m->absence, read_position(m), s->qos0_from_lsn);
+    if (upto < subscription->lsn) /* even if the conn lags, the log brings it nothing older */
+        upto = subscription->lsn;
     if (s->crash_repeats == REPEATS_SKIPPED)
         s->crash_repeats = REPEATS_ONLY_RETAINED;
     mqtt_retained_request(s, subscription, upto);
