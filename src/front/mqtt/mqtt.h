@@ -251,6 +251,11 @@ struct mqtt_session {
     /* Used at startup: the saved session had not yet received all of its retained messages. */
     bool resends_retained;
 
+    /* The record says that the client lacks retained messages, so a broker that knows no more sends
+     * them all.  This is updated only each second and when the session is pinned, so that a client
+     * that keeps up costs no further records. */
+    bool owes_retained;
+
     /* A subscription has, or had, the No Local option, so the client's publishes must be marked
      * with their publisher. */
     bool has_no_local;
@@ -666,6 +671,9 @@ struct mqtt_session *mqtt_session_new(struct mqtt_server *mqtt, struct str clien
 /* Returns the first lsn that was not sent to the client.  A session that resumes by its vector has
  * no such lsn. */
 uint64_t mqtt_session_unsent_lsn(const struct mqtt_session *s);
+
+/* Returns true if retained messages are pending, or have not been acknowledged. */
+bool mqtt_lacks_retained(const struct mqtt_session *s);
 
 /* Returns true if a warning is due at `*next_at`, and then moves that time a minute ahead. */
 bool mqtt_may_warn(const struct mqtt_server *mqtt, struct mono *next_at);

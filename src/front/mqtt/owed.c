@@ -3,7 +3,9 @@
 #include "base/blob.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/mqtt/retained_sender.h"
 #include "front/past.h"
 
 enum { TOPIC_OVERHEAD_BYTES = 104 }; /* a struct owed_topic, and its slot in the map */
@@ -81,14 +83,23 @@ mqtt_owed_is_client_ahead(const struct mqtt_session *s)
     return false;
 }
 
+/* No message from the log follows a pass until it has ended, so the pass has the last word. */
+static bool
+is_in_current_pass(const struct mqtt_session *s, struct str topic)
+{
+    return s->retained && s->retained->filter.n > 0 &&
+           filter_match(buf_str(&s->retained->filter), topic);
+}
+
 void
 mqtt_owed_on_sent(struct mqtt_session *s, const struct entry *e, enum owed_delivery delivery)
 {
     bool is_outranked = e->ruling == RULING_OUTRANKED;
     bool has_bypassed = e->live != 0 || server_was_relayed(s->server, e);
-    bool is_doubted   = s->resumes_by_vector && !s->claim && e->live == 0 &&
-                      e->lamport <= s->seen_stamp &&
-                      (delivery != SENT_FROM_STORE || mqtt_owed_is_client_ahead(s));
+    bool is_value =
+        delivery == SENT_FROM_STORE || (delivery == SENT_AGAIN && is_in_current_pass(s, e->topic));
+    bool is_doubted = s->resumes_by_vector && !s->claim && e->live == 0 &&
+                      e->lamport <= s->seen_stamp && (!is_value || mqtt_owed_is_client_ahead(s));
     struct owed_topic *topic =
         s->owed ? map_find(&s->owed->by_name, hash64(e->topic), has_name, &e->topic) : NULL;
     if (topic && topic->is_outranked && delivery == SENT_AGAIN)

@@ -139,6 +139,15 @@ mqtt_session_unsent_lsn(const struct mqtt_session *s)
 /* ---- time, and the other brokers ---- */
 
 bool
+mqtt_lacks_retained(const struct mqtt_session *s)
+{
+    FLIGHTS_EACH (f, &s->flights)
+        if (f->is_retained && !f->has_pubrec)
+            return true;
+    return s->subscriptions.retained_count > 0;
+}
+
+bool
 mqtt_may_warn(const struct mqtt_server *mqtt, struct mono *next_at)
 {
     if (!mono_reached(server_now(mqtt->server), *next_at))

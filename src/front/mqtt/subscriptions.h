@@ -59,6 +59,7 @@ struct subscription {
     bool has_got_retained;   /* the client has been sent a retained message for it */
     bool is_reading_history; /* the history is being read now */
     bool is_history_sent;    /* the history is sent, but not all of it is acknowledged */
+    bool row_wants_retained; /* its saved row has FILTER_WANTS_RETAINED */
     bool has_record;         /* the subscription has a record (cluster/records.h) */
     bool is_record_stale;    /* the subscription has changed since its record was written */
 };

@@ -146,6 +146,33 @@ def test_a_client_that_leaves_in_the_middle_goes_on_there(broker):
     assert got == [f"d/{i:03}" for i in range(count)]
 
 
+@pytest.mark.both_engines
+def test_a_restart_in_the_middle_repeats_and_loses_nothing(broker):
+    # Broken if the stored session lacks the topic at which its retained messages continue.
+    lines = "".join('{"topic":"d/%03d","body":"x","retain":true}\n' % i for i in range(60))
+    assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
+
+    def take(wire, numbers):
+        for number in numbers:
+            _, body = wire.read()
+            assert body[2:7] == b"d/%03d" % number
+            wire.send(packet(0x40, body[7:9]))
+
+    receive_10 = b"\x08\x11\xff\xff\xff\xff\x21\0\x0a"  # session expiry: never; receive maximum: 10
+    with Wire(broker) as w:
+        w.connect(b"me", clean=False, version=5, props=receive_10)
+        w.send(packet(0x82, b"\0\1\0" + text(b"d/#") + b"\1"))
+        assert w.read()[0] == 0x90
+        take(w, range(30))
+        for _ in range(10):  # the last of these shows that the broker has read all acknowledgements
+            w.read()
+        broker.stop()
+    broker.start()
+    with Wire(broker) as w:
+        w.connect(b"me", clean=False, version=5, props=receive_10)
+        take(w, range(30, 60))
+
+
 def test_each_broker_of_a_cluster_and_after_a_kill(cluster):
     # Broken if a client that moves to another broker finds its house unknown there.
     a, b = cluster.make(2)

@@ -117,6 +117,105 @@ retain_states(const char *prefix, int count)
     world_run_for(1000);
 }
 
+/* Leaves a client in the middle of its second subscription, with b2 in flight. */
+static struct actor *
+begin_two_subscriptions(uint32_t brokers)
+{
+    start_cluster(brokers);
+    retain_states("a", 2);
+    retain_states("b", 5);
+    struct actor *board = connects(A, "client=board expiry=3600 receive_maximum=1");
+    subscribes(board, "filter=a/# qos=1");
+    accepts(board, "payload=a0");
+    accepts(board, "payload=a1");
+    subscribes(board, "filter=b/# qos=1");
+    accepts(board, "payload=b0");
+    accepts(board, "payload=b1");
+    receives(board, "PUBLISH payload=b2");
+    forgets_payloads(board);
+    return board;
+}
+
+static void
+expect_rest(struct actor *board, uint32_t broker, const char *rest)
+{
+    reconnects(board, broker, "present=1");
+    acknowledges(board, true);
+    world_run_for(5000);
+    expect_text(payloads(board), rest);
+}
+
+/* A restart would repeat the finished subscription, and the beginning of the other one. */
+SCENARIO(a_restart_repeats_no_acknowledged_retained_message)
+{
+    struct actor *board = begin_two_subscriptions(1);
+    for (int i = 0; i < 2; i++) {
+        stop_broker(A);
+        start_cluster(1);
+    }
+    expect_rest(board, A, "b2 b3 b4");
+}
+
+SCENARIO(a_move_repeats_no_acknowledged_retained_message)
+{
+    expect_rest(begin_two_subscriptions(2), B, "b2 b3 b4");
+}
+
+SCENARIO(a_move_after_a_stop_repeats_no_acknowledged_retained_message)
+{
+    struct actor *board = begin_two_subscriptions(2);
+    stop_broker(A);
+    expect_rest(board, B, "b2 b3 b4");
+}
+
+/* Without a message in flight, no peer would learn that retained messages are left. */
+SCENARIO(a_stop_between_two_retained_messages_loses_none)
+{
+    struct actor *board = begin_two_subscriptions(2);
+    machine_stop(A);
+    world_run_for(50);
+    sends(board, "PUBACK");
+    world_run_for(10000);
+    expect_rest(board, B, "b3 b4");
+}
+
+/* The rows that the second broker writes would not say that retained messages are left. */
+SCENARIO(a_restart_after_a_move_loses_no_retained_message)
+{
+    struct actor *board = begin_two_subscriptions(2);
+    reconnects(board, B, "present=1");
+    receives(board, "PUBLISH payload=b2");
+    stop_broker(A);
+    stop_broker(B);
+    start_cluster(2);
+    expect_rest(board, B, "b2 b3 b4");
+}
+
+/* A session that is rebuilt from its records would never get the rest. */
+SCENARIO(a_crash_loses_no_retained_message)
+{
+    struct actor *board = begin_two_subscriptions(2);
+    world_run_for(2000);
+    machine_kill(A);
+    reconnects(board, B, "present=1");
+    acknowledges(board, true);
+    expect_within(10000, str_holds(str_of(payloads(board)), STR("b2 b3 b4")));
+}
+
+/* The record would go on saying that retained messages are left. */
+SCENARIO(a_slow_subscriber_that_has_finished_gets_nothing_again)
+{
+    struct actor *board = begin_two_subscriptions(2);
+    world_run_for(2000);
+    sends(board, "PUBACK");
+    accepts(board, "payload=b3");
+    accepts(board, "payload=b4");
+    forgets_payloads(board);
+    disconnects(board);
+    stop_broker(A);
+    expect_rest(board, B, "");
+}
+
 /* Of two parts of a program that subscribe to the same filter, one would not learn the state. */
 SCENARIO(each_subscribe_gets_its_retained_messages)
 {

@@ -314,6 +314,15 @@ pin_at(struct mqtt_session *s, uint64_t lsn)
         mqtt_records_mark_outdated(s);
 }
 
+static void
+update_owes_retained(struct mqtt_session *s)
+{
+    if (!server_has_others(s->server) || s->owes_retained == mqtt_lacks_retained(s))
+        return;
+    s->owes_retained = !s->owes_retained;
+    mqtt_records_mark_outdated(s);
+}
+
 void
 mqtt_position_pin(struct mqtt_session *s)
 {
@@ -322,14 +331,18 @@ mqtt_position_pin(struct mqtt_session *s)
                       !s->position.has_old_stamp;
     if (has_record(s) && !is_current)
         pin_at(s, lsn);
+    if (has_record(s))
+        update_owes_retained(s);
     remember_sent(s);
 }
 
 void
 mqtt_position_rewrite(struct mqtt_session *s)
 {
-    if (has_record(s))
-        pin_at(s, resume_lsn(s));
+    if (!has_record(s))
+        return;
+    pin_at(s, resume_lsn(s));
+    update_owes_retained(s);
 }
 
 void
@@ -398,6 +411,7 @@ mqtt_position_tick(struct mqtt_session *s, uint64_t limit)
     } else if (follows && !s->has_record) { /* it connected while the cluster had no other broker */
         mqtt_records_update(s);
     }
+    update_owes_retained(s);
     return s->position.state == POSITION_FOLLOWS ? min_u64(limit, lsn) : limit;
 }
 

@@ -145,7 +145,8 @@ mqtt_replica_on_late_takeover(struct mqtt_session *s)
 bool
 mqtt_replica_send_last(struct mqtt_session *s)
 {
-    return (s->flights.count + s->awaiting_pubrel_count > 0 || s->replica->is_sent) &&
+    return (s->flights.count + s->awaiting_pubrel_count > 0 || s->replica->is_sent ||
+            s->subscriptions.retained_count > 0) &&
            send_replica(s);
 }
 

@@ -2,6 +2,7 @@
 
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/owed.h"
+#include "front/mqtt/retained_sender.h"
 
 struct session_image
 mqtt_snapshot_head(const struct mqtt_session *s)
@@ -21,7 +22,19 @@ mqtt_snapshot_head(const struct mqtt_session *s)
                  (mqtt_is_lent(s) ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
                  (s->ownership.has_moved ? SESSION_MOVED : 0u) |
                  (mqtt_owed_has_debt(s) ? SESSION_OWES_WINNERS : 0u) |
+                 (s->owes_retained ? SESSION_OWES_RETAINED : 0u) |
                  (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u)};
+}
+
+static struct retained_position
+find_retained_position(const struct mqtt_session *s)
+{
+    const struct retained_sender *r = s->retained;
+    const struct subscription    *subscription =
+        r && r->filter.n > 0 ? subscriptions_find(&s->subscriptions, buf_str(&r->filter)) : NULL;
+    if (!subscription || subscription->retained_upto == 0 || retained_unsent_topic(r).n == 0)
+        return (struct retained_position){0};
+    return (struct retained_position){subscription->filter, retained_unsent_topic(r)};
 }
 
 struct session_image
@@ -33,6 +46,7 @@ mqtt_snapshot(const struct mqtt_session *s)
     for (uint32_t i = 0; i < s->resend_filters->count; i++)
         IMAGE_ADD(image.resend_filters, s->resend_filters->at[i]->filter);
     mqtt_dedup_list(s, &image);
+    image.retained_position = find_retained_position(s);
     return image;
 }
 

@@ -152,22 +152,26 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
 
 /* A copy of a session may lag behind the client.  Advances the copy `s`, which resumes by vector,
  * to the position in the session's record, before which the client has acknowledged everything.
- * That position says nothing about messages of shares. */
-static void
+ * That position says nothing about messages of shares or retained ones.  But a retained message
+ * must not follow newer ones.  Returns true if the copy has lagged. */
+static bool
 advance_copy(struct mqtt_session *s, const struct found_record *record)
 {
     struct vector done;
     uint64_t      stamp;
+    bool          has_lagged = false;
     if (find_position(s->server, record, &done, &stamp)) {
+        has_lagged = !vector_covers(&s->seen, &done);
         FLIGHTS_EACH (f, &s->flights)
             if (!f->has_pubrec && f->share == 0 && f->mark.stream != 0 &&
-                vector_has(&done, f->mark))
+                (has_lagged || !f->is_retained) && vector_has(&done, f->mark))
                 flight_end(&s->flights, f);
         s->seen_stamp = stamp > s->seen_stamp ? stamp : s->seen_stamp;
         if (vector_merge(&s->seen, &done) != ERR_OK)
             tracef(TRACE_DEBUG, "mqtt: client '%.*s' may get messages again", STR_ARG(s->client));
     }
     vector_fini(&done);
+    return has_lagged;
 }
 
 /* A lent copy of a forked session may have lost against a rival, which may have repeated old states
@@ -229,6 +233,14 @@ request_retained(struct mqtt_session *s, struct str filter)
         mqtt_retained_resume(s, w, server_lsn(s->server));
 }
 
+/* The record may tell of retained messages that a copy of the session knows nothing about. */
+static void
+request_owed_retained(struct mqtt_session *s, const struct found_record *record)
+{
+    if (record->image.flags & SESSION_OWES_RETAINED && !mqtt_lacks_retained(s))
+        request_retained(s, STR(""));
+}
+
 /* The messages of the image's receipts may have died with their broker, so the receipts count only
  * if this broker has those messages. */
 static void
@@ -280,12 +292,14 @@ adopt_handover(struct conn *c, struct mqtt_session *own, const struct taken *tak
     resume_at(s, image);
     s->qos0_from_lsn = qos0_from_lsn;
     mqtt_awaited_rewind(s, taken->session);
-    if (!is_sure)
-        advance_copy(s, record);
+    if (is_sure || !advance_copy(s, record))
+        mqtt_retained_continue_at(s, image->retained_position);
     add_subscriptions(c, s, taken->records);
     mqtt_awaited_on_arrival(s);
     IMAGE_EACH (struct str, filter, image->retained_filters)
         request_retained(s, *filter);
+    if (!is_sure)
+        request_owed_retained(s, record);
     load_receipts(s, image, taken, is_sure);
     mqtt_dedup_limit_stamp(s, limit);
     if (is_copy)
@@ -336,6 +350,7 @@ revive_lent(struct conn *c, struct mqtt_session *own, const struct taken *taken)
         own->is_first_fork      = false;
         advance_copy(own, &record);
         add_subscriptions(c, own, taken->records);
+        request_owed_retained(own, &record);
         repeat_retained(own, &record);
         settle_in(own, taken);
     }
@@ -363,6 +378,7 @@ rebuild_from_records(struct conn *c, struct str client, struct mqtt_session *own
         mqtt_install_image(s, image);
         resume_at(s, image);
         add_subscriptions(c, s, taken->records);
+        request_owed_retained(s, &record);
         settle_in(s, taken);
     }
     image_fini(image);

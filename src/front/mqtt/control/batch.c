@@ -56,6 +56,7 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     if (s->expiry_s == 0)
         return;
     save_seen(mqtt, s);
+    mqtt_save_add_retained_flags(s);
     struct session_image image = mqtt_snapshot(s);
     image.lsn                  = resume_lsn(s);
     image.pubrel_scan_lsn      = server_lsn(mqtt->server);

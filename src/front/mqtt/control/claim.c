@@ -249,6 +249,7 @@ load_session(struct client_claim *claim, const struct value_head *head)
         return false;
     mqtt_value_get_session(claim->mqtt->claims, server_wall(s->server), head, &value);
     mqtt_install_image(s, &value.image);
+    mqtt_retained_continue_at(s, value.image.retained_position);
     mqtt_session_report(s, (struct ownership_fact){.kind  = ON_LOAD,
                                                    .image = &value.image,
                                                    .stamp = server_stamp(s->server)});

@@ -51,6 +51,7 @@ restore_session(struct mqtt_session *s, struct str row)
     if (!image_get_row(row, &image))
         return;
     mqtt_install_image(s, &image);
+    mqtt_retained_continue_at(s, image.retained_position);
     mqtt_session_report(s, (struct ownership_fact){.kind = ON_RESTORE, .image = &image});
     s->is_saved         = true;
     s->left_at          = image.left_at;
@@ -72,6 +73,7 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
     struct image_subscription image = {.filter = filter};
     image_get_subscription_row(row, &image);
     struct subscription *w = mqtt_install_subscription(s, &image);
+    w->row_wants_retained  = image.flags & FILTER_WANTS_RETAINED;
     if (mqtt_install_table(s, filter) != &s->subscriptions)
         mqtt_share_rejoin(s, filter);
     else if (image.flags & FILTER_WANTS_RETAINED && s->resends_retained)

@@ -15,6 +15,7 @@
 #include "front/mqtt/deliver/winners.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
+#include "front/mqtt/retained_sender.h"
 #include "front/past.h"
 #include "front/read_ahead.h"
 #include "front/value_reads.h"
@@ -35,39 +36,6 @@ enum {
     PAGES_PER_TURN       = 250,
     /* The window for retained messages while the flights of all clients take much memory. */
     SHORT_WINDOW = 32,
-};
-
-/* Progress in sending retained messages.  A session has one only while some are pending. */
-struct retained_sender {
-    struct mqtt_session *session;
-    struct buf           filter; /* the filter being read, or empty */
-    struct buf           from;   /* topic at which the next page begins */
-    struct page         *page;   /* one reference; NULL until the page arrives */
-    uint32_t             next;   /* index of the page's next entry */
-    bool                 is_last, is_requested;
-    uint8_t              repair_tries;
-    uint64_t             serial; /* the request whose answer is awaited, or 0 */
-    struct loop_timer    timer;
-    struct vector        settled; /* these messages are skipped; see mqtt_retained_repeat() */
-    /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn, and the
-     * supplied ones (core/supplied.h) up to this position. */
-    uint64_t past_lsn, last_supplied;
-    bool     is_repeat;     /* the client has values already */
-    bool     sends_cleared; /* the client may hold values that have been cleared since */
-
-    /* The pages of the subscriptions that follow `filter`.  Any further read replaces them, so that
-     * the client never gets an older value after a newer one. */
-    struct {
-        struct read_ahead *read;        /* one reference, or NULL */
-        uint32_t           next;        /* index of the first filter that is not used yet */
-        uint32_t           filters_max; /* for the next read */
-        uint64_t           past_lsn, last_supplied; /* of the pass that has started the read */
-    } ahead;
-
-    /* Only the sender of a resend uses these. */
-    struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
-    uint32_t       sought_count;
-    struct buf     filters; /* those that have not been read, each with a terminating zero */
 };
 
 static void
@@ -177,7 +145,19 @@ mqtt_retained_resume(struct mqtt_session *s, struct subscription *subscription, 
         return;
     if (!s->retained)
         s->retained = new_sender(s);
-    schedule_subscription(s, subscription, upto);
+    subscription->past_sent_lsn = subscription->supplied_sent = 0;
+    subscriptions_set_retained(&s->subscriptions, subscription, upto);
+}
+
+void
+mqtt_retained_continue_at(struct mqtt_session *s, struct retained_position position)
+{
+    if (position.filter.n == 0)
+        return;
+    s->retained = new_sender(s);
+    set_text(&s->retained->filter, position.filter);
+    set_text(&s->retained->from, position.topic);
+    s->retained->last_supplied = server_past(s->server).last_supplied;
 }
 
 void
@@ -256,6 +236,8 @@ mqtt_retained_on_arrival(struct mqtt_session *s)
         has_gap =
             server_has_removed(s->server, (struct mark){stream, vector_seq(&s->seen, stream) + 1});
     }
+    if (has_gap && s->retained) /* the current pass may have left some of them behind */
+        s->retained->last_supplied = SUPPLIED_BEFORE;
     for (uint32_t i = 0; has_gap && i < s->subscriptions.count; i++)
         if (s->subscriptions.at[i]->supplied_sent > 0)
             s->subscriptions.at[i]->supplied_sent = SUPPLIED_BEFORE;

@@ -9,9 +9,9 @@
  * retained message never arrives after a newer message of its topic.  A retained message is skipped
  * if normal delivery or history will send it anyway.
  *
- * A client that disconnects in the middle continues at the same topic when it resumes its session.
- * After a restart of the broker, or at another broker, an unfinished subscription starts again from
- * its first topic. */
+ * A client that disconnects in the middle continues at the same topic when it resumes its session,
+ * also after a restart or at another broker.  Only a session that is rebuilt from its records or
+ * from an outdated copy starts again from the first topic. */
 #ifndef FRONT_MQTT_DELIVER_RETAINED_H
 #define FRONT_MQTT_DELIVER_RETAINED_H
 
@@ -38,6 +38,10 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
 /* Does the same for a pass that an image lists as unfinished, unless that pass was a repeat.  The
  * image names a repeat as a debt (owed.h), which also brings the clearings. */
 void mqtt_retained_resume(struct mqtt_session *s, struct subscription *subscription, uint64_t upto);
+
+/* Gives a session that is being installed the position of its image.  Call this before
+ * mqtt_retained_resume(). */
+void mqtt_retained_continue_at(struct mqtt_session *s, struct retained_position position);
 
 /* Schedules the retained messages once more, for a client that may have got older messages after
  * them (control/rival.h).  The client may be offline.  The function leaves out subscriptions with

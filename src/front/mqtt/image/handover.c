@@ -24,7 +24,7 @@ put_rest(struct buf *out, const struct session_image *image)
     mqtt_field_put_text(out, mqtt_owner_name(&image->owner));
     image_put_digests(out, image);
     image_put_fetched(out, image);
-    image_put_lineage(out, image);
+    image_put_tail(out, image);
 }
 
 /* For a body that is too long for a frame.  This gives up the messages in flight of filters from
@@ -96,7 +96,7 @@ image_get_handover(const struct handover *h, struct session_image *image)
     image->owner       = mqtt_owner_of(mqtt_field_get_text(&body));
     image_get_digests(&body, image);
     image_get_fetched(&body, image);
-    image_get_lineage(&body, image);
+    image_get_tail(&body, image);
     for (uint32_t i = 0; i < h->seen_count; i++)
         if (vector_raise(&image->seen, h->seen[i]) != ERR_OK)
             break; /* LIMIT: the client may get messages of the remaining streams again */

@@ -49,7 +49,8 @@ enum {
      * fetched back yet, or that lie beyond the session's position. */
     SESSION_SKIPS_REPEATS = 128,
     SESSION_SKIPS_QOS0    = 256,
-    SESSION_OWES_WINNERS  = 512, /* see front/mqtt/owed.h */
+    SESSION_OWES_WINNERS  = 512,  /* see front/mqtt/owed.h */
+    SESSION_OWES_RETAINED = 1024, /* see mqtt_session.owes_retained */
 };
 
 /* The flags of a subscription.  The lowest two bits are its QoS. */
@@ -106,6 +107,12 @@ struct stored_will {
     uint64_t record_publish_count; /* the number of the record in struct own_publishes */
 };
 
+/* Where a subscription continues with its retained messages.  Without a filter, each pending
+ * subscription begins with its first topic. */
+struct retained_position {
+    struct str filter, topic;
+};
+
 /* The members have the meanings of those in struct mqtt_session (front/mqtt/mqtt.h). */
 struct session_image {
     struct str        client;
@@ -124,7 +131,8 @@ struct session_image {
     uint64_t pubrel_scan_lsn;
     uint16_t id_last; /* the packet id that the broker chose last */
 
-    struct session_lineage lineage;
+    struct session_lineage   lineage;
+    struct retained_position retained_position;
 
     struct buf flights;          /* struct flight, sorted by lsn and then by the order of sending */
     struct buf receipts;         /* struct image_receipt, sorted by id */

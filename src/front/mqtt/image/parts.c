@@ -1,5 +1,6 @@
 #include "front/mqtt/image/parts.h"
 
+#include "core/topics/filter.h"
 #include "front/mqtt/image/fields.h"
 
 enum { DIGESTS_MAX = 4096 };
@@ -93,23 +94,42 @@ image_get_fetched(struct str *from, struct session_image *image)
 }
 
 void
-image_put_lineage(struct buf *out, const struct session_image *image)
+image_put_retained_position(struct buf *out, const struct session_image *image)
+{
+    if (image->retained_position.filter.n == 0)
+        return;
+    mqtt_field_put_text(out, image->retained_position.filter);
+    mqtt_field_put_text(out, image->retained_position.topic);
+}
+
+void
+image_get_retained_position(struct str *from, struct session_image *image)
+{
+    struct str filter = mqtt_field_get_text(from), topic = mqtt_field_get_text(from);
+    if (!topic_problem(topic))
+        image->retained_position = (struct retained_position){filter, topic};
+}
+
+void
+image_put_tail(struct buf *out, const struct session_image *image)
 {
     uint32_t count = LINEAGE_STAMPS;
     while (count > 0 && image->lineage.stamp[count - 1] == 0)
         count--;
-    if (count > 0)
+    if (count > 0 || image->retained_position.filter.n > 0)
         mqtt_field_put(out, count);
     for (uint32_t i = 0; i < count; i++)
         mqtt_field_put(out, image->lineage.stamp[i]);
+    image_put_retained_position(out, image);
 }
 
 void
-image_get_lineage(struct str *from, struct session_image *image)
+image_get_tail(struct str *from, struct session_image *image)
 {
     uint64_t count = mqtt_field_get(from);
     for (uint32_t i = 0; i < count && i < LINEAGE_STAMPS; i++)
         image->lineage.stamp[i] = mqtt_field_get(from);
+    image_get_retained_position(from, image);
 }
 
 void

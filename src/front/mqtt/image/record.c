@@ -58,6 +58,7 @@ image_put_record(struct buf *out, const struct session_image *image)
         render_count(out, "stamp", image->stamp);
     put_flag(out, "forked", image->flags & SESSION_FORKED);
     put_flag(out, "owes_winners", image->flags & SESSION_OWES_WINNERS);
+    put_flag(out, "owes_retained", image->flags & SESSION_OWES_RETAINED);
     if (image->cursor.p) {
         put_plain(out, "cursor", image->cursor);
     } else {
@@ -87,6 +88,7 @@ image_get_record(const struct record *r, struct session_image *image)
     image->expiry_s = get_number(&m, "expiry");
     image->flags    = get_flag(&m, "forked", SESSION_FORKED) |
                    get_flag(&m, "owes_winners", SESSION_OWES_WINNERS) |
+                   get_flag(&m, "owes_retained", SESSION_OWES_RETAINED) |
                    (stamp ? SESSION_MOVED : 0u);
     image->cursor = get_plain(&m, "cursor");
     image->since  = get_plain(&m, "since");

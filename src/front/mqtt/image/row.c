@@ -78,7 +78,7 @@ image_put_row(struct buf *out, const struct session_image *image, bool has_peers
     if (image->flags & SESSION_DEDUP_INHERITED)
         mqtt_field_put(out, image->dedup_stamp);
     image_put_fetched(out, image);
-    image_put_lineage(out, image);
+    image_put_tail(out, image);
 }
 
 static void
@@ -134,7 +134,7 @@ image_get_row(struct str row, struct session_image *image)
     if (image->flags & SESSION_DEDUP_INHERITED)
         image->dedup_stamp = mqtt_field_get(&row);
     image_get_fetched(&row, image);
-    image_get_lineage(&row, image);
+    image_get_tail(&row, image);
     return true;
 }
 

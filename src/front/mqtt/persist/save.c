@@ -176,19 +176,38 @@ mqtt_save_row(struct mqtt_server *mqtt, char kind, struct str name, struct str b
             make_key(mqtt->saver, kind, name, STR("")), body);
 }
 
-void
-mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
+static struct local_state
+encode_subscription(const struct mqtt_session *s, struct subscription *w)
 {
-    struct mqtt_server *mqtt = server_mqtt(s->server);
-    struct buf         *b    = &mqtt->saver->body;
+    struct mqtt_saver              *n     = server_mqtt(s->server)->saver;
+    const struct image_subscription image = subscription_image(w);
+    buf_reset(&n->body);
+    image_put_subscription_row(&n->body, &image);
+    w->row_wants_retained = image.flags & FILTER_WANTS_RETAINED;
+    return (struct local_state){LOCAL_STATE_PUT, make_key(n, SAVED_SESSION, s->client, w->filter),
+                                buf_str(&n->body)};
+}
+
+void
+mqtt_save_subscription(struct mqtt_session *s, struct subscription *w)
+{
     if (s->expiry_s == 0)
         return;
-    buf_reset(b);
-    const struct image_subscription image = subscription_image(w);
-    image_put_subscription_row(b, &image);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(mqtt->saver, SAVED_SESSION, s->client, w->filter),
-            buf_str(b));
+    const struct local_state row = encode_subscription(s, w);
+    add_row(server_mqtt(s->server), row.kind, row.key, row.body);
     mqtt_save_now(s);
+}
+
+void
+mqtt_save_add_retained_flags(struct mqtt_session *s)
+{
+    for (uint32_t i = 0; s->subscriptions.retained_count > 0 && i < s->subscriptions.count; i++) {
+        struct subscription *w = s->subscriptions.at[i];
+        if (w->row_wants_retained == (w->retained_upto > 0))
+            continue;
+        const struct local_state row = encode_subscription(s, w);
+        local_state_add(&server_mqtt(s->server)->saver->next, &row);
+    }
 }
 
 void

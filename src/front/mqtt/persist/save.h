@@ -130,7 +130,10 @@ void mqtt_save_close_waiting(struct mqtt_server *mqtt);
 void mqtt_save_share(struct mqtt_server *mqtt, struct list *save_link);
 /* Queues the row of the new or changed subscription `w`, and calls mqtt_save_now(), so the client
  * waits.  It does nothing if the expiry interval is 0. */
-void mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w);
+void mqtt_save_subscription(struct mqtt_session *s, struct subscription *w);
+/* Adds to the batch the rows that are wrong about pending retained messages.  Their flag counts
+ * only while the main row has SESSION_RESENDS_RETAINED, so most sessions need no such rows. */
+void mqtt_save_add_retained_flags(struct mqtt_session *s);
 /* Queues the deletion of the row of the subscription with this filter, and calls mqtt_save_now(),
  * so the client waits.  It does nothing if the expiry interval is 0. */
 void mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter);

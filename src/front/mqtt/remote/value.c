@@ -104,10 +104,11 @@ mqtt_value_put_session(struct buf *out, const struct stored_value *value)
         mqtt_field_put(out, w->history_last);
     }
     mqtt_field_put_text(out, STR(""));
-    if (!head.has_will)
+    if (!head.has_will && image->retained_position.filter.n == 0)
         return;
     mqtt_field_put(out, value->will.delay_s);
     image_put_message(out, &value->will);
+    image_put_retained_position(out, image);
 }
 
 /* ---- decoding ---- */
@@ -246,6 +247,7 @@ mqtt_value_get_session(struct mqtt_claims *all, struct wall now, const struct va
     uint32_t           delay_s = (uint32_t)mqtt_field_get(&from);
     struct stored_will will    = image_get_message(&from);
     will.delay_s               = delay_s;
+    image_get_retained_position(&from, image);
     if (will.headers.n > HEADERS_BYTES_MAX || !utf8_is_valid(will.headers))
         will.headers = STR("");
     if (head->has_will && mqtt_topic_refusal(will.topic) == 0)
