@@ -84,14 +84,11 @@ check_is_gone(struct judge *j, const struct connection *last, const struct conne
                       timeline_spread(t, last->broker, ended_at, c->broker, c->opened_at, bound) ==
                           SPREAD_HELD_UP;
     /* A broker that has been cut off from `last` since the client resumed there cannot tell which
-     * connection came later, and keeps the session (front/mqtt/image/ownership.h).  Neither can a
-     * broker that gets the client's last packets only after the end. */
+     * connection came later, and keeps the session (front/mqtt/image/ownership.h). */
     for (const struct connection *old = last->previous; old; old = old->previous)
         is_held_up |=
-            old->keeps_session &&
-            ((old->has_session &&
-              timeline_stayed_parted(t, old->broker, last->broker, old->accepted_at, ended_at)) ||
-             timeline_stayed_parted(t, old->broker, c->client->site, old->ended_at, ended_at));
+            old->keeps_session && old->has_session &&
+            timeline_stayed_parted(t, old->broker, last->broker, old->accepted_at, ended_at);
     /* A broker cannot end a session of which it has not heard. */
     for (const struct connection *old = last->previous; old; old = old->previous)
         is_held_up |=

@@ -485,4 +485,36 @@ SCENARIO(a_handover_revives_no_session_that_a_third_broker_has_ended)
     check_that_handover_revives_nothing(C);
 }
 
+/* The client leaves a connection open at A, and ends its session at B behind a cut. */
+static struct actor *
+lamp_with_ended_session(void)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    net_isolate(1 << A);
+    world_run_for(12000);
+    ends_session_at(B);
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+    return lamp;
+}
+
+/* The last packets of the old connection would pass for a sign of life, and revive the session. */
+SCENARIO(a_delayed_disconnect_revives_no_session)
+{
+    struct actor *lamp = lamp_with_ended_session();
+    disconnects(lamp);
+    world_run_for(3000);
+    reconnects(lamp, B, "present=0");
+}
+
+SCENARIO(a_delayed_publish_revives_no_session)
+{
+    struct actor *lamp = lamp_with_ended_session();
+    sends(lamp, "PUBLISH topic=u payload=late");
+    receives(lamp, "DISCONNECT reason=0x98");
+    reconnects(lamp, A, "present=0");
+}
+
 SCENARIOS_MAIN

@@ -213,6 +213,7 @@ mqtt_session_report(struct mqtt_session *s, struct ownership_fact fact)
     case DO_REFUSE:
     case DO_ASK_BACK:
     case DO_RECLAIM:
+    case DO_CLOSE:
         break;
     case DO_LISTEN:
         CHECK(m);
@@ -251,7 +252,14 @@ mqtt_session_review(struct mqtt_session *s)
     if (s->ownership.rival == RIVAL_NEWER && s->ownership.state == OWNED_AWAY &&
         s->position.state == POSITION_DUE)
         (void)!mqtt_records_flush_session(s);
-    mqtt_session_report(s, (struct ownership_fact){.kind = ON_REVIEW});
+    const struct ownership_fact review = {.kind = ON_REVIEW};
+    /* A session without an expiry interval ends with its connection anyway. */
+    if (mqtt_session_report(s, review) != DO_CLOSE || s->expiry_s == 0)
+        return;
+    mqtt_visit_report_takeover(s, NULL);
+    /* The client may be another one with the same id, and this reason invites it to reconnect. */
+    mqtt_session_close(s, MQTT_ADMINISTRATIVE_ACTION, false);
+    mqtt_session_report(s, review);
 }
 
 /* ---- the end of a connection ---- */

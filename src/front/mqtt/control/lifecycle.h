@@ -12,13 +12,13 @@
 #include "front/mqtt/mqtt.h"
 
 /* Reports a fact to the session's state machine, and carries out the decision.  The function fills
- * in `has_spoken`.  It leaves the three answers to a TAKE to the caller, and so returns the
- * decision. It publishes nothing and frees no session, so it may be called during core's effects,
- * except with ON_REVIEW. */
+ * in `has_spoken`.  It leaves DO_CLOSE and the three answers to a TAKE to the caller, and so
+ * returns the decision.  It publishes nothing and frees no session, so it may be called during
+ * core's effects, except with ON_REVIEW. */
 enum ownership_decision mqtt_session_report(struct mqtt_session *s, struct ownership_fact fact);
 
-/* Reports ON_REVIEW if a rival is known and the broker has caught up.  The session may become a
- * lent copy, but is not freed before the next turn. */
+/* Reports ON_REVIEW if a rival is known and the broker has caught up.  The session may lose its
+ * connection and become a lent copy, but is not freed before the next turn. */
 void mqtt_session_review(struct mqtt_session *s);
 
 /* Takes the session out of its shares.  Call this before packing a session for a handover, because

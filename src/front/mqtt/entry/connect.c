@@ -386,7 +386,7 @@ close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
     if (!s || !s->conn || conn_is_hung_up(c))
         return;
     mqtt_session_review(s);
-    if (s->ownership.rival == RIVAL_NEWER || mqtt_has_stalled(mqtt_server_of(c)))
+    if (s->conn && (s->ownership.rival == RIVAL_NEWER || mqtt_has_stalled(mqtt_server_of(c))))
         close_old_connection(s, c, k->clean);
 }
 

@@ -55,7 +55,7 @@ static enum ownership_decision
 end_connection(struct ownership *o, bool has_spoken)
 {
     enter(o, OWNED_AWAY);
-    if ((o->rival >= RIVAL_NEWER && has_spoken) || ownership_ended_unawares(o))
+    if ((o->rival == RIVAL_NEWER && has_spoken) || ownership_ended_unawares(o))
         return DO_RECLAIM;
     return o->rival == RIVAL_NEWER && o->in_partition ? DO_EXPECT_LOSS : DO_NOTHING;
 }
@@ -154,10 +154,12 @@ review_rival(struct ownership *o, bool has_spoken)
         return DO_NOTHING;
     if (o->rival == RIVAL_OLDER)
         return overrule_rival(o);
-    if (o->state == OWNED_CONNECTED)
-        return has_spoken ? DO_RECLAIM : DO_NOTHING;
+    if (o->state == OWNED_CONNECTED && !has_spoken)
+        return DO_NOTHING;
     if (ownership_ended_unawares(o))
         return DO_RECLAIM;
+    if (o->state == OWNED_CONNECTED)
+        return has_ended ? DO_CLOSE : DO_RECLAIM;
     o->rival = RIVAL_NONE;
     enter(o, OWNED_LENT);
     return has_ended ? DO_DROP : DO_YIELD;

@@ -14,18 +14,18 @@
  *
  *     the other broker's record   client offline here         client connected here
  *     has a lower stamp           ours is written again       ours is written again
- *     has a higher stamp          the copy here is lent       see below
- *     has ended                   the copy here ends          see below
+ *     has a higher stamp          the copy here is lent       reclaimed if the client speaks
+ *     has ended                   the copy here ends          closed if the client speaks
  *
  * The Lamport clocks on the two sides of a network cut do not tell which connection came later.
  * The client does: a connection that it has abandoned stays silent.  So if the client sends a
  * packet after the rival record has arrived, this broker "reclaims" the session.  It takes a higher
- * stamp, and a new session id if the old one has ended, and writes the records again.  If the
- * connection ends without a packet, the middle column applies.
+ * stamp, and writes the records again.  Otherwise the middle column applies when the connection
+ * ends.  Packets never undo an end, because a cut may have delayed them for any length of time.
  *
  * There is one exception.  The other side of a cut may have ended the session before the client
  * came here, or only because its stale copy expired.  So a session whose client last resumed it
- * here during a cut is reclaimed, not ended, unless the client is connected to another broker.
+ * here during a cut is reclaimed under a new id, unless the client is connected to another broker.
  * The exception ends when all brokers have been in touch for 10 s, and this one lacks none of their
  * messages: an end that arrives after that is later than the connection. */
 #ifndef FRONT_MQTT_IMAGE_OWNERSHIP_H
@@ -111,6 +111,7 @@ enum ownership_decision {
     DO_ASK_BACK,    /* the TAKE may be out of date, so its sender has to confirm it first */
     DO_LISTEN,      /* from now on, a packet of the client shows that its connection is alive */
     DO_EXPECT_LOSS, /* the rival may win, although the client may have been here last */
+    DO_CLOSE,       /* a rival has ended the session: close the connection, and review again */
     DO_REWRITE,     /* write the session's record again */
     DO_RECLAIM,     /* get a stamp above the rival's, and report ON_RECLAIMED */
     DO_RENEW_ID,    /* give the session a new id, and write all its records again */

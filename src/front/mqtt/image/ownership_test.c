@@ -162,6 +162,18 @@ only_a_client_that_speaks_reclaims_its_session(void **state)
     assert_int_equal(silent.state, OWNED_LENT);
 }
 
+/* Broken if packets that a cut has delayed revived a session that ended after they were sent. */
+static void
+no_packet_undoes_a_later_end(void **state)
+{
+    (void)state;
+    struct ownership o = connected_fixture(false);
+    STEP(&o, .kind = ON_RECORD, .record.has_ended = true);
+    assert_int_equal(STEP(&o, .kind = ON_REVIEW, .has_spoken = true), DO_CLOSE);
+    assert_int_equal(STEP(&o, .kind = ON_DISCONNECT, .has_spoken = true), DO_NOTHING);
+    assert_int_equal(STEP(&o, .kind = ON_REVIEW), DO_DROP);
+}
+
 /* Broken if an end from behind a cut destroyed a session that its client has resumed here, or if
  * that protection lasted for ever. */
 static void
@@ -219,6 +231,7 @@ main(void)
         cmocka_unit_test(the_fate_of_a_session_does_not_depend_on_the_order_of_records),
         cmocka_unit_test(a_take_gets_the_session_only_if_it_is_later),
         cmocka_unit_test(only_a_client_that_speaks_reclaims_its_session),
+        cmocka_unit_test(no_packet_undoes_a_later_end),
         cmocka_unit_test(an_end_from_behind_a_cut_counts_once_the_cut_has_healed),
         cmocka_unit_test(a_row_from_a_backup_yields_to_later_news),
         cmocka_unit_test(a_cloned_row_ranks_below_its_original),
