@@ -68,8 +68,9 @@ struct taken {
     uint64_t stamp;
     /* The best answer: the session, a lent copy or replica of it, or a denial.  NULL: no broker has
      * anything. */
-    const struct handover   *session;
-    const struct record_set *records; /* the client's records, or NULL */
+    const struct handover *session;
+    /* The client's records, or NULL.  If there is a `session`, they include the ended ones. */
+    const struct record_set *records;
     /* Some broker did not answer, or a message that the client needs did not arrive here in time.
      * So the will of the client's previous connection may still reach this broker's log later,
      * although the client is connected again. */

@@ -516,6 +516,7 @@ start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
     uint8_t             *text  = (uint8_t *)(list->at + count);
     list->count                = count;
     list->below                = str_copy(&text, w->records);
+    list->wants_ends = w->sent != NULL; /* its sender may not have heard of the session's end */
     if (count > 0)
         memcpy(list->at, w->sent->sent, bytes);
     struct effect e      = {.kind = EFFECT_READ};

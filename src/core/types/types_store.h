@@ -196,6 +196,7 @@ struct located {
 /* What READ_PLACES asks for; a blob. */
 struct located_list {
     struct str     below; /* records, too, whose keys begin like one of its lines; lies behind it */
+    bool           wants_ends; /* ... including the keys that have ended */
     uint32_t       count;
     struct located at[];
 };

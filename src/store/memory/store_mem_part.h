@@ -85,7 +85,7 @@ void mem_records_miss(struct store_mem *m, uint64_t stream, uint64_t first, uint
 void mem_records_retain(struct store_mem *m, uint64_t below);
 void mem_records_apply(struct store_mem *m, const struct record_set *set);
 struct record_set *mem_records_read(const struct store_mem *m, const struct read *read);
-struct record_set *mem_records_below(const struct store_mem *m, struct str prefixes);
+struct record_set *mem_records_below(const struct store_mem *m, const struct located_list *list);
 void               mem_records_fini(struct store_mem *m);
 void               mem_records_copy(struct store_mem *to, const struct store_mem *from);
 

@@ -342,7 +342,7 @@ store_mem_read(const struct store_mem *m, const struct read *read, struct page *
         (*out)->records = mem_records_read(m, read);
     const struct located_list *places = read->start == READ_PLACES ? read->want_ctx : NULL;
     if (places && places->below.n > 0)
-        (*out)->records = mem_records_below(m, places->below);
+        (*out)->records = mem_records_below(m, places);
     page_maker_fini(&page);
     return ERR_OK;
 }

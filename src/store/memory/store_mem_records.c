@@ -209,14 +209,16 @@ mem_records_read(const struct store_mem *m, const struct read *read)
 }
 
 struct record_set *
-mem_records_below(const struct store_mem *m, struct str prefixes)
+mem_records_below(const struct store_mem *m, const struct located_list *list)
 {
-    struct record_set set = {0};
-    struct record    *row = mem_new((m->record_count + 1) * sizeof *row);
+    struct str        prefixes = list->below;
+    struct record_set set      = {0};
+    struct record    *row      = mem_new((m->record_count + 1) * sizeof *row);
     while (prefixes.n > 0) {
         size_t n = str_index(prefixes, '\n');
         for (uint32_t i = 0; i < m->record_count; i++)
-            if (str_starts(row_at(m, i)->key, str_cut(prefixes, 0, n)) && row_at(m, i)->body.n > 0)
+            if (str_starts(row_at(m, i)->key, str_cut(prefixes, 0, n)) &&
+                (row_at(m, i)->body.n > 0 || (list->wants_ends && row_at(m, i)->ended)))
                 row[set.rows++] = *row_at(m, i);
         prefixes = str_cut(prefixes, n + 1, prefixes.n);
     }

@@ -49,5 +49,5 @@ places_read(struct store_reader *r, const struct read *read, struct page_maker *
             e = find_lsn(r, &m);
         page_entry(page, &(struct entry){.lsn = m.lsn, .mark = m.mark});
     }
-    return e == ERR_OK && list && list->below.n > 0 ? records_below(r, list->below, records) : e;
+    return e == ERR_OK && list && list->below.n > 0 ? records_below(r, list, records) : e;
 }

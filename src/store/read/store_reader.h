@@ -287,9 +287,10 @@ enum err read_winner(struct store_reader *r, uint64_t topic, struct str name, st
 
 /* READ_SUMS and READ_RECORDS, whole; a blob. */
 enum err records_read(struct store_reader *r, const struct read *read, struct record_set **out);
-/* Those whose keys begin like one of these lines, as the rows of a set, but for deleted and damaged
+/* Reads the records that `list` asks for, as the rows of a set, except for deleted and damaged
  * ones. */
-enum err records_below(struct store_reader *r, struct str prefixes, struct record_set **out);
+enum err records_below(struct store_reader *r, const struct located_list *list,
+                       struct record_set **out);
 
 /* ---- store_digest_only.c ---- */
 

@@ -135,13 +135,14 @@ struct row_list {
 };
 
 static enum err
-add_below(struct store_reader *r, struct str prefix, struct row_list *all)
+add_below(struct store_reader *r, struct str prefix, bool wants_ends, struct row_list *all)
 {
     enum err      e = prepare_once(r, RECORD_TABLE_BY_PREFIX, &r->below);
     sqlite3_stmt *q = r->below;
     if (e != ERR_OK)
         return e;
     sql_bind_text(q, 1, prefix);
+    sql_bind_u64(q, 2, wants_ends);
     while (sql_next(r->db, q, &e)) {
         struct record it;
         if (!record_table_read_row(q, &it))
@@ -160,13 +161,14 @@ add_below(struct store_reader *r, struct str prefix, struct row_list *all)
 }
 
 enum err
-records_below(struct store_reader *r, struct str prefixes, struct record_set **out)
+records_below(struct store_reader *r, const struct located_list *list, struct record_set **out)
 {
-    struct row_list all = {0};
-    enum err        e   = ERR_OK;
+    struct str      prefixes = list->below;
+    struct row_list all      = {0};
+    enum err        e        = ERR_OK;
     arena_init(&all.texts);
     while (prefixes.n > 0 && e == ERR_OK) {
-        e = add_below(r, str_take_until(&prefixes, '\n'), &all);
+        e = add_below(r, str_take_until(&prefixes, '\n'), list->wants_ends, &all);
     }
     *out = record_set_copy(&(struct record_set){.row = all.at, .rows = all.count});
     mem_free(all.at);

@@ -92,11 +92,11 @@ enum err record_table_save_if_changed(struct store *s);
 enum err record_table_put(struct store *s, const struct record *r, uint64_t lsn);
 
 #define RECORD_TABLE_COLUMNS "key, ended, stream, seq, lamport, wall_ms, origin, body, hash"
-/* Selects the records whose keys begin with ?1, without deleted and ended ones.  The upper bound
- * works because '~' sorts after every character that a key may contain. */
+/* Selects the records whose keys begin with ?1, without deleted ones, and without ended ones
+ * unless ?2 is true.  The upper bound works because '~' sorts after every character of a key. */
 #define RECORD_TABLE_BY_PREFIX                                                                     \
     "SELECT " RECORD_TABLE_COLUMNS " FROM promises"                                                \
-    " WHERE key >= ?1 AND key < ?1 || '~' AND length(body) > 0 ORDER BY key"
+    " WHERE key >= ?1 AND key < ?1 || '~' AND (length(body) > 0 OR (ended AND ?2)) ORDER BY key"
 /* Overwrites *r with the current row of a query that begins with RECORD_TABLE_COLUMNS.  The texts
  * are valid until the query is stepped, reset or finalised.  Returns false if the row does not
  * match its hash; *r then holds the damaged values. */

@@ -485,6 +485,59 @@ SCENARIO(a_handover_revives_no_session_that_a_third_broker_has_ended)
     check_that_handover_revives_nothing(C);
 }
 
+/* A has the sessions of a fleet, which clean starts at B end behind a cut.  After the cut, A's slow
+ * disk stores those ends late.  Broken if any device is told at `broker` that it has a session. */
+static void
+check_that_fleet_stays_ended(int waves, bool restarts, uint32_t broker)
+{
+    enum { WAVE = 250 };
+    struct actor *device[WAVE];
+    start_cluster(2);
+    for (int round = 0; round < 2; round++) {
+        for (int first = 0; first < waves * WAVE; first += WAVE) {
+            for (int i = 0; i < WAVE; i++)
+                device[i] = round == 0 ? dials(A, "client=d%d expiry=3600", first + i)
+                                       : dials(B, "client=d%d clean", first + i);
+            world_run_for(100);
+            for (int i = 0; i < WAVE; i++) {
+                receives(device[i], "CONNACK present=0");
+                resets(device[i]);
+            }
+        }
+        world_run_for(2000);
+        if (round == 0)
+            net_isolate(1 << A);
+        world_run_for(30000);
+    }
+    if (restarts) {
+        stop_broker(B);
+        start_broker(B);
+        world_run_for(15000);
+    }
+    disk_set_slow(A, 300, 0);
+    net_heal_all();
+    expect_within(10000, read_metric(B, "links_open") == 1);
+    for (int i = 0; i < WAVE; i++)
+        device[i] = dials(broker, "client=d%d expiry=3600", i);
+    for (int i = 0; i < WAVE; i++)
+        receives(device[i], "CONNACK present=0");
+}
+
+SCENARIO(a_handover_revives_none_of_many_ended_sessions)
+{
+    check_that_fleet_stays_ended(6, false, B);
+}
+
+SCENARIO(a_handover_revives_no_session_that_ended_before_a_restart)
+{
+    check_that_fleet_stays_ended(1, true, B);
+}
+
+SCENARIO(a_broker_resumes_no_session_whose_end_is_on_its_way)
+{
+    check_that_fleet_stays_ended(1, false, A);
+}
+
 /* The client leaves a connection open at A, and ends its session at B behind a cut. */
 static struct actor *
 lamp_with_ended_session(void)

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/types_record.h"
+#include "core/types/vector.h"
 #include "front/cluster.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/snapshot.h"
@@ -23,9 +24,10 @@
 enum {
     PUBLISHED_TICKS = 10, /* seconds after which a published record is taken to be on disk */
     /* Most records in MQTT_PACE_MS: the publishes of clients wait for their commit. */
-    AT_ONCE   = 128,
-    RECENT_MS = 5000, /* time for a deletion to reach the linked brokers */
-    KEY_BYTES = 5 + 3 * (DIGITS_HEX64 + 1),
+    AT_ONCE        = 128,
+    RECENT_MS      = 5000, /* time for a deletion to reach the linked brokers */
+    ENDED_IDS_KEPT = 4096, /* a clean-up forgets no ended id while there are no more than this */
+    KEY_BYTES      = 5 + 3 * (DIGITS_HEX64 + 1),
 };
 
 /* ---- keys ---- */
@@ -289,21 +291,51 @@ mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
 void
 mqtt_records_remember_end(struct mqtt_server *mqtt, uint64_t id)
 {
-    /* Halved, because the id of a will is always odd. */
-    mqtt->records->ended_id[id / 2 % RECENT_ENDS] = id;
+    if (!map_get(&mqtt->records->ended_ids, id))
+        map_add(&mqtt->records->ended_ids, id, mqtt);
 }
 
 bool
 mqtt_records_has_ended(const struct mqtt_server *mqtt, uint64_t id)
 {
-    return id != 0 && mqtt->records->ended_id[id / 2 % RECENT_ENDS] == id;
+    const struct mqtt_records *p = mqtt->records;
+    return id != 0 && (map_get(&p->ended_ids, id) || map_get(&p->earlier_ended_ids, id));
+}
+
+/* Remembers the sessions that these header lines end. */
+static void
+remember_ends(struct mqtt_server *mqtt, struct str lines)
+{
+    while (lines.n > 0) {
+        struct str line = str_take_until(&lines, '\n');
+        if (str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
+            mqtt_records_remember_end(mqtt,
+                                      mqtt_key_id(str_cut(line, STR(RECORD_ENDS_LINE).n, line.n)));
+    }
+}
+
+void
+mqtt_records_on_end(struct mqtt_server *mqtt, const struct record *r, bool is_own)
+{
+    mqtt_records_remember_end(mqtt, mqtt_key_id(r->key));
+    if (is_own)
+        mqtt->records->recent[mqtt_key_client(r->key) % RECENT_ENDS].end = r->mark;
+}
+
+struct mark
+mqtt_records_last_end(const struct mqtt_server *mqtt, uint64_t client)
+{
+    struct mark end = mqtt->records->recent[client % RECENT_ENDS].end;
+    /* Nobody must wait for a stream that has retired. */
+    bool is_current = end.stream != 0 && vector_has(server_visible_vector(mqtt->server), end);
+    return is_current ? end : (struct mark){0};
 }
 
 void
 mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
 {
-    struct mqtt_records *p                       = mqtt->records;
-    p->end_is_recent_until[client % RECENT_ENDS] = mono_after(server_now(mqtt->server), RECENT_MS);
+    struct mqtt_records *p                = mqtt->records;
+    p->recent[client % RECENT_ENDS].until = mono_after(server_now(mqtt->server), RECENT_MS);
     mqtt_records_remember_end(mqtt, id);
 }
 
@@ -311,7 +343,7 @@ bool
 mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client)
 {
     return !mono_reached(server_now(mqtt->server),
-                         mqtt->records->end_is_recent_until[client % RECENT_ENDS]);
+                         mqtt->records->recent[client % RECENT_ENDS].until);
 }
 
 void
@@ -545,7 +577,8 @@ mqtt_records_tick(struct mqtt_server *mqtt)
     if (own.lost > p->answered_at_tick)
         republish_lost(mqtt);
     p->answered_at_tick = own.answered;
-    if (p->published.n == 0 || ++p->ticks < PUBLISHED_TICKS)
+    bool has_many_ends  = p->ended_ids.count + p->earlier_ended_ids.count > ENDED_IDS_KEPT;
+    if ((p->published.n == 0 && !has_many_ends) || ++p->ticks < PUBLISHED_TICKS)
         return;
     for (size_t at = 0; at < p->published_old_bytes;) {
         size_t end = at + str_index(str_cut(buf_str(&p->published), at, p->published.n), '\n');
@@ -555,6 +588,13 @@ mqtt_records_tick(struct mqtt_server *mqtt)
     buf_consume(&p->published, p->published_old_bytes);
     p->published_old_bytes = p->published.n;
     p->ticks               = 0;
+    if (!has_many_ends)
+        return;
+    map_fini(&p->earlier_ended_ids);
+    p->earlier_ended_ids = p->ended_ids;
+    map_init(&p->ended_ids);
+    remember_ends(mqtt, buf_str(&p->deletions));
+    remember_ends(mqtt, buf_str(&p->published));
 }
 
 void
@@ -562,6 +602,7 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
 {
     size_t at = 0;
     cancel_stale_deletions(mqtt);
+    remember_ends(mqtt, buf_str(&mqtt->records->deletions));
     SESSIONS_EACH (s, mqtt) {
         if (mqtt_is_lent(s))
             continue;
@@ -596,5 +637,7 @@ mqtt_records_fini(struct mqtt_server *mqtt)
     buf_fini(&mqtt->records->deletions);
     buf_fini(&mqtt->records->published);
     buf_fini(&mqtt->records->foreign_key);
+    map_fini(&mqtt->records->ended_ids);
+    map_fini(&mqtt->records->earlier_ended_ids);
     map_fini(&mqtt->records->found);
 }

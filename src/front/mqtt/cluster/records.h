@@ -44,7 +44,7 @@
 struct mqtt_server;
 struct mqtt_session;
 
-/* Number of entries in each of the two tables of recent deletions. */
+/* Number of entries in the table of recent deletions. */
 enum { RECENT_ENDS = 1024 };
 
 struct mqtt_records {
@@ -54,8 +54,8 @@ struct mqtt_records {
     /* The number of bytes at the start of `published` that the next clean-up drops.  In a clean-up,
      * mqtt_records_tick() drops the lines that were there at the previous one, and their rows. */
     size_t published_old_bytes;
-    /* Seconds since the last clean-up, counted while `published` is not empty.  At 10, the next
-     * clean-up is due. */
+    /* Seconds since the last clean-up, counted while there is something to clean up.  At 10, the
+     * next clean-up is due. */
     uint32_t   ticks;
     struct map found; /* during the start: the keys of this broker's records */
     /* While the broker starts and reads its records: the key of the most recent session record, if
@@ -71,11 +71,14 @@ struct mqtt_records {
     /* The value of server_own_publishes().answered (front/take.h) at the last tick.  If a publish
      * with a higher number is lost, the next tick schedules records again. */
     uint64_t answered_at_tick;
-    /* Indexed by the client's hash: until this time, other brokers may not have received the
-     * deletion of the client's records. */
-    struct mono end_is_recent_until[RECENT_ENDS];
-    /* Ids of recently deleted wills and sessions, as a hash table. */
-    uint64_t ended_id[RECENT_ENDS];
+    /* Indexed by the client's hash. */
+    struct recent_deletion {
+        struct mono until; /* other brokers may not have received the deletion before this time */
+        struct mark end;   /* this broker's latest stored end of a session */
+    } recent[RECENT_ENDS];
+    /* The ids of deleted wills and ended sessions, as keys.  A clean-up that finds many ids
+     * replaces the second set with the first, so memory follows the ends of the last 20 s. */
+    struct map ended_ids, earlier_ended_ids;
 };
 
 /* Frees mqtt->records when the server is freed.  It publishes nothing that is still scheduled, and
@@ -129,8 +132,8 @@ bool mqtt_records_flush_deletions(struct mqtt_server *mqtt);
 /* Remembers that the session or will with this ID has ended, here or at another broker. */
 void mqtt_records_remember_end(struct mqtt_server *mqtt, uint64_t id);
 /* Returns true if the broker remembers that the session or will with this ID has ended, even if the
- * disk still has its record.  The broker keeps these IDs in a table of fixed size in memory, so it
- * forgets an ID at a restart, or when a newer ID needs the same entry. */
+ * disk still has its record.  The broker remembers an ID for at least 10 s, and that of a session
+ * that it ends until the end is stored.  After that only the disk knows, which a takeover reads. */
 bool mqtt_records_has_ended(const struct mqtt_server *mqtt, uint64_t id);
 /* Remembers an end that this broker causes, also for mqtt_records_has_recent_deletion().  `client`
  * and `id` are the CLIENT and the ID in the record's key.  The function itself deletes nothing. */
@@ -139,6 +142,11 @@ void mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, u
  * `client`?  Other brokers may then still have the record.  Clients share table entries, so the
  * function may also return true because of another client. */
 bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client);
+/* Notes the end of a session that the disk has stored.  `is_own`: this broker has published it. */
+void mqtt_records_on_end(struct mqtt_server *mqtt, const struct record *r, bool is_own);
+/* Returns a message of this broker that is not before its last stored end of a session of the
+ * client whose id has the hash `client`.  The stream is 0 if this process knows of no such end. */
+struct mark mqtt_records_last_end(const struct mqtt_server *mqtt, uint64_t client);
 /* Publishes all scheduled deletions and the session's scheduled records at once, regardless of the
  * rate limit and of older releases.  Call it before a handover.  Returns false if the log did not
  * take all of them; the rest stay scheduled, and the caller tries again soon. */

@@ -466,7 +466,7 @@ mqtt_end_other_sessions(struct mqtt_server *mqtt, const struct mqtt_session *own
     bool ends_own_records = own && (own->has_record || own->has_outdated_record);
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r = &records->row[i];
-        if (is_session(r) && (!ends_own_records || own->id != mqtt_key_id(r->key)))
+        if (is_session(r) && !r->ended && (!ends_own_records || own->id != mqtt_key_id(r->key)))
             mqtt_records_delete_session(mqtt, r->key);
     }
 }

@@ -93,11 +93,14 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
 
 /* Answers for a client that has no session here.  If the session has just ended, the deletions have
  * to reach the other broker before that broker reads the client's records.  Otherwise it would send
- * a will that was sent or discarded already. */
+ * a will that was sent or discarded already.  After a network partition, that broker may also lack
+ * a much older end, and would resume its own copy of the session. */
 static enum err
 give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
              struct handover_reply *reply)
 {
+    if (!d->is_clean)
+        reply->what.after = mqtt_records_last_end(mqtt, d->key);
     if (!mqtt_records_has_recent_deletion(mqtt, d->key))
         return ERR_OK;
     mqtt_records_flush_deletions(mqtt); /* if the log takes nothing now, the client does not wait */

@@ -44,8 +44,8 @@ weigh_handover(struct findings *f, const struct handover *h)
 }
 
 /* Adds the records to the findings.  Returns a new set without the records of other users, and
- * without records that are being deleted.  The records of a session's subscriptions follow the
- * session's record, and their keys begin with its key. */
+ * without those that have ended or are being deleted.  The records of a session's subscriptions
+ * follow the session's record, and their keys begin with its key. */
 static struct record_set *
 weigh_records(struct findings *f, const struct record_set *all)
 {
@@ -54,6 +54,8 @@ weigh_records(struct findings *f, const struct record_set *all)
     struct str        foreign = {0};
     for (uint32_t i = 0; i < all->rows; i++) {
         const struct record *r = &all->row[i];
+        if (r->ended)
+            mqtt_records_remember_end(server_mqtt(f->server), mqtt_key_id(r->key));
         if ((foreign.n > 0 && str_starts(r->key, foreign)) ||
             mqtt_records_has_ended(server_mqtt(f->server), mqtt_key_id(r->key)))
             continue;

@@ -76,7 +76,7 @@ mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
     struct session_image theirs;
     mqtt->records->has_foreign_sessions |= !is_own;
     if (r->ended)
-        mqtt_records_remember_end(mqtt, mqtt_key_id(r->key));
+        mqtt_records_on_end(mqtt, r, is_own);
     if (!s)
         return;
     if (is_own) {
