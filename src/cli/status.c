@@ -285,11 +285,16 @@ put_engine(const struct view *engine)
 static void
 put_warning(const struct view *all)
 {
-    const struct json_value *refused = view_get(all, "refused_reload");
-    struct view              reload;
+    const struct json_value *refused   = view_get(all, "refused_reload");
+    const struct json_value *abandoned = view_get(all, "abandoned_topics");
+    struct view              reload, topics;
     if (view_get(all, "warning")) {
         printf("%swarning%s      ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
         put("%.*s\n", view_get(all, "warning"));
+    }
+    if (abandoned && view_open(&topics, abandoned->raw)) {
+        printf("%swarning%s      ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
+        put("%.*s\n", view_get(&topics, "warning"));
     }
     if (refused && view_open(&reload, refused->raw)) {
         printf("%sreload%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));

@@ -88,7 +88,13 @@ struct cluster_view {
     const struct cluster_member *self; /* points into `member` */
     /* The engine's own status as a JSON object; may be empty. */
     struct str engine;
+    /* If topics pile up (store/topics/store_abandoned.h): about how many, and their filter. */
+    uint64_t    abandoned_count;
+    const char *abandoned_filter;
 };
+
+#define ABANDONED_TOPICS_ADVICE                                                                    \
+    "Each keeps its memory for ever; set topic-retention, for example to 7d"
 
 struct server;
 

@@ -137,6 +137,7 @@ function checkCluster() {
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),
     ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],
+    ...cluster.abandoned_topics ? [{name: "Topics pile up", detail: cluster.abandoned_topics.warning, href}] : [],
     ...cluster.statistics?.warning ? [{name: "The statistics need attention", detail: cluster.statistics.warning, href}] : [],
     ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);
   find("cluster-name").textContent = `Cluster “${cluster.cluster}”`;

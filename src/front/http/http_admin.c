@@ -170,6 +170,28 @@ render_reload(struct buf *out, const struct server *s)
     render(out, STR("}"));
 }
 
+/* The filter is made of topic names, which a monitor may not be allowed to see. */
+static void
+render_abandoned(struct buf *out, const struct conn *c, const struct cluster_view *v)
+{
+    if (v->abandoned_count == 0)
+        return;
+    bool       shows_filter = conn_may_read_all(c, str_of(v->abandoned_filter));
+    struct buf warning      = {0};
+    buf_sayf(&warning, "about %llu topics are no longer used",
+             (unsigned long long)v->abandoned_count);
+    if (shows_filter)
+        buf_sayf(&warning, ", above all in '%s'", v->abandoned_filter);
+    buf_sayf(&warning, ". %s", ABANDONED_TOPICS_ADVICE);
+    render(out, STR(",\"abandoned_topics\":{\"count\":"));
+    render_u64(out, v->abandoned_count);
+    if (shows_filter)
+        render_string(out, "filter", str_of(v->abandoned_filter));
+    render_string(out, "warning", buf_str(&warning));
+    render(out, STR("}"));
+    buf_fini(&warning);
+}
+
 enum err
 http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -210,6 +232,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         render_string(out, "warning", str_of(server_open_warning(s)));
     }
     render_reload(out, s);
+    render_abandoned(out, c, &v);
     if (v.engine.n > 0) {
         render_key(out, "engine");
         render(out, v.engine);

@@ -19,6 +19,7 @@
 #include "server/embedded/quiet_time.h"
 #include "server/server_private.h"
 #include "store/store_erase.h"
+#include "store/topics/store_abandoned.h"
 
 enum {
     TEND_MS = 1000, /* the period of housekeeping */
@@ -138,6 +139,10 @@ struct embedded {
     _Atomic uint64_t  retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
     _Atomic uint64_t  retire_ms, topic_ms, session_end_ms;    /* likewise: see struct retention */
     _Atomic uint64_t  log_percent; /* of retention-bytes, before the last step of retention */
+
+    struct abandoned_topics abandoned;        /* its count is 0 unless the broker warns of them */
+    uint64_t                abandoned_logged; /* their count in the last line of the log */
+    struct mono             abandoned_due_at; /* when a step of retention next looks for them */
 };
 
 /* Returns the state of an engine that has not been opened yet.  s->config must be set.  The caller

@@ -10,6 +10,7 @@
 #include "server/embedded/store_jobs.h"
 
 #include "core/types/page.h"
+#include "front/cluster.h"
 #include "front/take.h"
 
 enum {
@@ -42,6 +43,8 @@ run_retain(struct server *s, struct retain_job *j)
     struct retention policy    = retention_of(s);
     uint64_t         log_bytes = policy.bytes > 0 ? store_log_bytes(s->embedded->store) : 0;
     s->embedded->log_percent   = policy.bytes > 0 ? 100 * log_bytes / policy.bytes : 0;
+    if (j->seeks_abandoned && policy.topic_ms == 0)
+        abandoned_find(s->embedded->store, policy.age_ms, store_job_now(s), &j->abandoned);
     j->may_wait = j->may_wait && log_bytes <= policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
     if (j->may_wait)
         j->alone = false;
@@ -67,6 +70,14 @@ retention_interval_ms(const struct config *c)
     if (c->retention_bytes > 0 && ms > RETAIN_BYTES_MS)
         ms = RETAIN_BYTES_MS;
     return ms;
+}
+
+/* Returns the least time between two searches for abandoned topics. */
+static uint64_t
+abandoned_interval_ms(const struct config *c)
+{
+    return c->retention > 0 && c->retention < RETAIN_EVERY_MAX_MS ? c->retention
+                                                                  : RETAIN_EVERY_MAX_MS;
 }
 
 static void
@@ -133,12 +144,31 @@ on_retain_carried(struct server *s, struct retained *retained)
     schedule_retention(s, more ? RETAIN_WAIT_MS : retention_interval_ms(s->config));
 }
 
+/* The warning lasts until half as many topics are abandoned as cause it, because their count is an
+ * estimate.  The log repeats it each time that they have doubled. */
+static void
+warn_of_abandoned(struct embedded *e, const struct abandoned_topics *found)
+{
+    if (found->count < (e->abandoned.count > 0 ? ABANDONED_NOTABLE / 2 : ABANDONED_NOTABLE)) {
+        e->abandoned.count = e->abandoned_logged = 0;
+        return;
+    }
+    e->abandoned = *found;
+    if (found->count < 2 * e->abandoned_logged)
+        return;
+    e->abandoned_logged = found->count;
+    tracef(TRACE_WARN, "topics pile up: about %llu are no longer used, above all in '%s'. %s",
+           (unsigned long long)found->count, found->filter, ABANDONED_TOPICS_ADVICE);
+}
+
 /* While there is more to remove and nothing is published, one step follows the other at once. */
 void
 on_retain_done(struct server *s, struct retain_job *j)
 {
     bool more                 = j->alone && report_retention(s, j->retained);
     s->embedded->retain_waits = !j->alone;
+    if (j->seeks_abandoned)
+        warn_of_abandoned(s->embedded, &j->abandoned);
     if (j->may_wait && !is_step_urgent(s))
         schedule_retention(s, s->config->sync_interval + RETAIN_LATE_MS);
     else if (!j->alone)
@@ -161,6 +191,9 @@ server_on_retain(void *ctx)
     j->retain.may_wait            = !s->embedded->retain_waits && !is_step_urgent(s);
     s->embedded->retain_is_urgent = false;
     s->embedded->commits_retained = s->counters.commits;
+    j->retain.seeks_abandoned     = mono_reached(server_now(s), s->embedded->abandoned_due_at);
+    if (j->retain.seeks_abandoned)
+        s->embedded->abandoned_due_at = mono_after(server_now(s), abandoned_interval_ms(s->config));
     /* Only another broker can come back with a session that has ended. */
     bool is_alone               = server_has_caught_up(s) && !server_has_others(s);
     s->embedded->session_end_ms = is_alone ? 1 : RETIRE_MS_MIN;
@@ -184,6 +217,7 @@ server_store_options(struct server *s)
     s->embedded->topic_ms         = s->config->topic_retention;
     s->embedded->reserve_bytes    = s->config->disk_reserve;
     s->embedded->retain_is_urgent = true;
+    s->embedded->abandoned_due_at = (struct mono){0};
     if (!s->embedded->store_worker)
         return;
     schedule_retention(s, 0);

@@ -83,6 +83,9 @@ struct retain_job {
     /* true: run the step now; false: leave it pending, for a group of commits to include */
     bool             alone;
     struct retained *retained; /* if `alone`: what the step removed, or NULL */
+
+    bool                    seeks_abandoned;
+    struct abandoned_topics abandoned; /* if `seeks_abandoned` */
 };
 
 /* Runs a step of erasing, or tells the store what to erase. */

@@ -8,6 +8,7 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "front/take.h"
+#include "server/embedded/embedded.h"
 #include "server/core_access.h"
 
 #include <string.h>
@@ -98,15 +99,17 @@ embedded_cluster(const struct server *s, struct cluster_view *v)
     struct roster_view   seen;
 
     *v = (struct cluster_view){
-        .ready           = server_readiness(s),
-        .disk_works      = broker_is_disk_healthy(b),
-        .lamport         = broker_clock(b),
-        .stamp           = broker_stamp(b),
-        .lack            = gossip_lack(broker_gossip(b)),
-        .epoch           = token.epoch,
-        .election        = bully_state_text(broker_bully(b)),
-        .has_coordinator = bully_has_coordinator(broker_bully(b)),
-        .coordinator     = {.addr = token.addr, .nonce = token.nonce},
+        .ready            = server_readiness(s),
+        .disk_works       = broker_is_disk_healthy(b),
+        .lamport          = broker_clock(b),
+        .stamp            = broker_stamp(b),
+        .lack             = gossip_lack(broker_gossip(b)),
+        .epoch            = token.epoch,
+        .abandoned_count  = s->embedded->abandoned.count,
+        .abandoned_filter = s->embedded->abandoned.filter,
+        .election         = bully_state_text(broker_bully(b)),
+        .has_coordinator  = bully_has_coordinator(broker_bully(b)),
+        .coordinator      = {.addr = token.addr, .nonce = token.nonce},
     };
     if (slot >= 0)
         v->coordinator.host = roster_host(roster_member(r, (uint8_t)slot));

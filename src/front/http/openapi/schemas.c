@@ -572,7 +572,15 @@ static const struct api_field cluster[] = {
     {"warning?", "string", "present if the broker requires no login and listens beyond loopback"},
     {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
     {"kept_settings?", "integer", "removed settings that reload-guard keeps in force"},
+    {"abandoned_topics?", "AbandonedTopics", "present if topics pile up that nobody uses"},
     {"engine?", "Engine", "present with JetStream"},
+    {0},
+};
+
+static const struct api_field abandoned_topics[] = {
+    {"count", "integer", "an estimate"},
+    {"filter?", "string", "of their largest family, if the caller may read all that it matches"},
+    {"warning", "string", ""},
     {0},
 };
 
@@ -844,6 +852,7 @@ const struct api_schema api_schemas[] = {
     {"Engine", engine},
     {"Cluster", cluster},
     {"RefusedReload", refused_reload},
+    {"AbandonedTopics", abandoned_topics},
     {"Option", option},
     {"OptionList", option_list},
     {"LogLine", log_line},
