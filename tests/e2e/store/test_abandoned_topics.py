@@ -11,7 +11,9 @@ def test_reply_topics_cause_a_warning_until_topic_retention_is_set(cluster):
     """Broken if the warning is missing somewhere, repeats, outlasts its remedy, or shows names without the right."""
     (broker,) = cluster.make(1, args=["--retention", "200ms"])
     for first in range(0, 60000, 1000):
-        lines = "".join(json.dumps({"topic": f"shop/{i % 7}/reply/{i}", "body": "ok"}) + "\n" for i in range(first, first + 1000))
+        lines = "".join(
+            json.dumps({"topic": f"shop/{i % 7}/reply/{i}", "body": "ok"}) + "\n" for i in range(first, first + 1000)
+        )
         assert broker.http("POST", "/topics", lines, LINES).status == 200
     wait_for(lambda: broker.metric("topics_abandoned") == 60000, 30)
     found = broker.cluster()["abandoned_topics"]
