@@ -155,7 +155,8 @@ lag_review(struct lag *lag, const struct journal *j, uint32_t peers, uint32_t re
         lag->behind |= 1u << ROSTER_SELF;
     lag->was_behind &= peers == 0;
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
-        if (!((reachable | peers) >> slot & 1))
+        if (!((reachable | peers) >> slot & 1) &&
+            mono_since(now, lag->heads_awaited_since[slot]) > LAG_PARTITION_MS)
             lag->heads_awaited_since[slot] = (struct mono){0};
         if (judged >> slot & 1)
             review_member(lag, j, slot, peers, passed_ms);

@@ -30,7 +30,8 @@
 enum {
     LAG_BEHIND_MS = 15000, /* longer than the default of causal-wait, and than two syncs of 5 s */
     LAG_LEVEL_MS  = 5000,
-    LAG_ROUNDS    = LAG_BEHIND_MS / LAG_LEVEL_MS,
+    LAG_PARTITION_MS = 2 * LAG_BEHIND_MS,
+    LAG_ROUNDS       = LAG_BEHIND_MS / LAG_LEVEL_MS,
 };
 
 /* A zeroed struct is the initial state.  The index and the bits are slots of the roster. */
@@ -57,9 +58,10 @@ struct lag {
 /* Notes that a long batch, or the loss of its link, has held up the member's HEADS since then. */
 void lag_await_heads(struct lag *lag, uint32_t slot, struct mono since);
 void lag_on_heads(struct lag *lag, uint32_t slot, struct mono now);
-/* Call this about once a second.  `peers` are the linked members that have told their heads.  The
- * wait for a member that is neither linked nor `reachable` does not count, because a partition is
- * no illness. */
+/* Call this about once a second.  `peers` are the linked members that have told their heads.  A
+ * clogged line can make a member seem gone for a while.  But the wait for one that is neither
+ * linked nor `reachable` after LAG_PARTITION_MS does not count, because a partition is no illness.
+ */
 void lag_review(struct lag *lag, const struct journal *j, uint32_t peers, uint32_t reachable,
                 struct mono now);
 /* Returns true if this broker is behind, or has lacked a message for longer than LAG_LEVEL_MS. */

@@ -9,6 +9,7 @@ struct lag_fixture {
     struct journal journal;
     struct stream *stream;
     struct mono    now;
+    struct list    lacking;
 };
 
 static void
@@ -17,6 +18,14 @@ open_fixture(struct lag_fixture *f)
     *f = (struct lag_fixture){0};
     journal_init(&f->journal, NULL, 1 << 20);
     f->stream = journal_stream(&f->journal, 7);
+}
+
+static void
+open_lacking_fixture(struct lag_fixture *f)
+{
+    open_fixture(f);
+    list_init(&f->lacking);
+    list_push_back(&f->lacking, &f->stream->lacking);
 }
 
 static void
@@ -60,10 +69,7 @@ test_a_member_is_behind_until_it_keeps_up(void **state)
     /* Broken if a broker on a narrow link takes its office back at the end of each round. */
     (void)state;
     struct lag_fixture f;
-    struct list        lacking;
-    open_fixture(&f);
-    list_init(&lacking);
-    list_push_back(&lacking, &f.stream->lacking);
+    open_lacking_fixture(&f);
     assert_int_equal(pass_seconds(&f, 20, 0, 10), SELF_BIT);
     for (int i = 0; i < 100; i++)
         assert_int_equal(pass_seconds(&f, 1, 10, 10), SELF_BIT);
@@ -80,10 +86,7 @@ test_losing_the_link_is_no_cure(void **state)
     /* Broken if a broker takes the duties back each time that its narrow link closes. */
     (void)state;
     struct lag_fixture f;
-    struct list        lacking;
-    open_fixture(&f);
-    list_init(&lacking);
-    list_push_back(&lacking, &f.stream->lacking);
+    open_lacking_fixture(&f);
     assert_int_equal(pass_seconds(&f, 20, 0, 10), SELF_BIT);
     lag_review(&f.lag, &f.journal, 0, PEER_BIT, f.now);
     assert_int_equal(f.lag.behind, SELF_BIT);
@@ -94,6 +97,36 @@ test_losing_the_link_is_no_cure(void **state)
     assert_int_equal(pass_seconds(&f, 1, 200, 0), SELF_BIT);
     assert_int_equal(pass_seconds(&f, 2, 0, 0), 0);
     close_fixture(&f);
+}
+
+/* The peer is unreachable for a while, and then announces messages that never arrive.  Returns the
+ * seconds from then until this broker is behind. */
+static int
+count_seconds_after_silence(int silent_s)
+{
+    struct lag_fixture f;
+    int                seconds = 1;
+    open_lacking_fixture(&f);
+    pass_seconds(&f, 1, 0, 0);
+    lag_await_heads(&f.lag, PEER, f.now);
+    for (int i = 0; i < silent_s; i++) {
+        f.now = mono_after(f.now, 1000);
+        lag_review(&f.lag, &f.journal, 0, 0, f.now);
+    }
+    lag_on_heads(&f.lag, PEER, f.now);
+    while (pass_seconds(&f, 1, 0, 10) == 0)
+        seconds++;
+    close_fixture(&f);
+    return seconds;
+}
+
+static void
+test_a_short_silence_counts_as_lag_but_a_partition_does_not(void **state)
+{
+    /* Broken if a line that clogs until its peer seems gone delays the takeover beyond 30 s. */
+    (void)state;
+    assert_int_equal(count_seconds_after_silence(17), 6);
+    assert_int_equal(count_seconds_after_silence(60), 16);
 }
 
 static void
@@ -159,6 +192,7 @@ main(void)
         cmocka_unit_test(test_time_counts_instead_of_messages),
         cmocka_unit_test(test_a_member_is_behind_until_it_keeps_up),
         cmocka_unit_test(test_losing_the_link_is_no_cure),
+        cmocka_unit_test(test_a_short_silence_counts_as_lag_but_a_partition_does_not),
         cmocka_unit_test(test_removed_and_retired_messages_are_not_lacked),
         cmocka_unit_test(test_an_own_stall_blames_nobody),
         cmocka_unit_test(test_a_backlog_behind_a_slow_round_is_noticed_in_time),
