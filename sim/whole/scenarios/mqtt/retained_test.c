@@ -202,6 +202,41 @@ SCENARIO(a_crash_loses_no_retained_message)
     expect_within(10000, str_holds(str_of(payloads(board)), STR("b2 b3 b4")));
 }
 
+/* The session's position would lie at the first unacknowledged retained message, however old. */
+static void
+expect_no_old_message_after_a_move(bool is_crash)
+{
+    start_cluster(2);
+    retain_states("a", 50);
+    expect_http(201, A, "POST /topics/a/door", "open");
+    struct actor *board = connects(A, "client=board expiry=3600");
+    subscribes(board, "filter=a/# qos=1");
+    accepts(board, "payload=a0");
+    world_run_for(200);
+    if (is_crash) {
+        closes(board);
+        world_run_for(2000);
+        machine_kill(A);
+    } else {
+        stop_broker(A);
+    }
+    reconnects(board, B, "present=1");
+    acknowledges(board, true);
+    world_run_for(10000);
+    expect_that(str_holds(str_of(payloads(board)), STR("a9")));
+    expect_that(!str_holds(str_of(payloads(board)), STR("open")));
+}
+
+SCENARIO(a_move_amid_retained_messages_brings_no_older_ones_from_the_log)
+{
+    expect_no_old_message_after_a_move(false);
+}
+
+SCENARIO(a_crash_amid_retained_messages_brings_no_older_ones_from_the_log)
+{
+    expect_no_old_message_after_a_move(true);
+}
+
 /* The record would go on saying that retained messages are left. */
 SCENARIO(a_slow_subscriber_that_has_finished_gets_nothing_again)
 {

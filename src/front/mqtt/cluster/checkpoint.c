@@ -72,7 +72,7 @@ resume_lsn(const struct mqtt_session *s)
         return 0;
     uint64_t lsn = mqtt_session_unsent_lsn(s);
     FLIGHTS_EACH (f, &s->flights)
-        if (is_unacknowledged(f) && !f->is_history)
+        if (is_unacknowledged(f) && !f->is_history && !f->is_retained)
             lsn = min_u64(lsn, f->lsn);
     return lsn;
 }
