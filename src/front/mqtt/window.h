@@ -6,10 +6,13 @@
  * and then holds about a second of work at the pace of the client's acknowledgements.  For a client
  * that keeps up, it triples with each round trip, up to FLIGHTS_MAX.
  *
+ * With QoS 2, a client does its work before PUBREC or before PUBCOMP, and the other kind of packet
+ * comes in bursts.  So each kind has a pace of its own, and the slower one counts.
+ *
  * Some clients acknowledge nothing until they have a batch.  So silence widens a full window, until
- * the next acknowledgement.  After that, the batch itself counts as the pace.  Messages of shares
- * do not use the widened part: a silent member may be busy with one long job, and would take work
- * from the others.
+ * the next acknowledgement.  A burst of acknowledgements after a silence shows the batch's size,
+ * and the window never falls below that again.  For messages of shares, the silence has to last a
+ * minute: a member may be busy with one long job, and would take work from the others.
  *
  * A zeroed struct is the window of a new connection. */
 #ifndef FRONT_MQTT_WINDOW_H
@@ -22,37 +25,57 @@
 
 enum { WINDOW_MIN = 20 }; /* Mosquitto's default, for which many clients were written */
 
-struct window {
-    uint32_t    paced, widened; /* the sizes that the pace and the silence call for, or 0 */
-    uint32_t    ack_count;      /* acknowledgements since counted_from */
+struct pace {
+    uint32_t    size;      /* the window that the pace calls for, or 0 */
+    uint32_t    ack_count; /* acknowledgements since counted_from */
     struct mono counted_from;
+};
+
+struct window {
+    struct pace receipts, completions;
+    uint32_t    widened, widened_for_shares; /* the sizes that the silence calls for, or 0 */
+    uint32_t    batch;     /* the largest batch that the client has acknowledged */
+    uint32_t    batch_max; /* unacknowledged messages when a silence ended in this period, or 0 */
     struct mono silent_from;
     enum { SILENT_FROM_START, SILENT_FROM_ACK, SILENT_FROM_WIDENING } silence;
-    bool was_widened; /* at any time, so the client may acknowledge in batches */
 };
+
+static inline uint32_t
+window_larger(uint32_t a, uint32_t b)
+{
+    return a > b ? a : b;
+}
 
 /* Returns the window for messages of shares. */
 static inline uint32_t
-window_paced_size(const struct window *w)
+window_share_size(const struct window *w)
 {
-    return w->paced > WINDOW_MIN ? w->paced : WINDOW_MIN;
+    uint32_t paced =
+        w->receipts.size < w->completions.size ? w->receipts.size : w->completions.size;
+    return window_larger(window_larger(paced, WINDOW_MIN),
+                         window_larger(w->batch, w->widened_for_shares));
 }
 
 /* Returns the window for all other messages. */
 static inline uint32_t
 window_size(const struct window *w)
 {
-    return w->widened > window_paced_size(w) ? w->widened : window_paced_size(w);
+    return window_larger(w->widened, window_share_size(w));
 }
+
+enum window_ack { WINDOW_PUBACK, WINDOW_PUBREC, WINDOW_PUBCOMP };
+
+/* In the functions below, `used` is the number of unacknowledged messages before the event. */
 
 /* Call this when a message is sent while no other is unacknowledged. */
 void window_on_first_message(struct window *w, struct mono now);
-/* Call this when the client has finished a message. */
-void window_on_ack(struct window *w, struct mono now);
+void window_on_ack(struct window *w, enum window_ack ack, uint32_t used, struct mono now);
 
-/* Returns when a full window is to be widened, unless an acknowledgement arrives first. */
-struct mono window_widening_time(const struct window *w, uint32_t keep_alive_s);
+/* Returns when a full window is to be widened, unless an acknowledgement arrives first.  Returns
+ * MONO_NEVER if the client can be sent further messages of each kind that it has subscribed to. */
+struct mono window_widening_time(const struct window *w, uint32_t used, bool has_shares,
+                                 uint32_t keep_alive_s);
 /* Makes room for as many messages again as are unacknowledged. */
-void window_widen(struct window *w, uint32_t unacknowledged_count, struct mono now);
+void window_widen(struct window *w, uint32_t used, struct mono now);
 
 #endif

@@ -112,6 +112,58 @@ SCENARIO(a_client_that_acknowledges_in_batches_waits_only_once)
     expect_that(work_off_batches(worker, 2, 500) < 200);
 }
 
+/* Each burst would have to open the window anew. */
+SCENARIO(a_client_that_acknowledges_each_second_keeps_its_window)
+{
+    struct actor *worker = returns_to_backlog("version=4 keep_alive=60", "jobs", 800);
+    for (int id = 1; id <= 800;) {
+        int count = take_waiting(worker);
+        world_run_for(1000);
+        for (; count > 0; count--)
+            sends(worker, "PUBACK id=%d", id++);
+    }
+    world_run_for(5000);
+    publish_jobs(500);
+    expect_number(take_waiting(worker), 500);
+}
+
+/* MQTT 3.1.1 has no Receive Maximum, so such a member would wait for ever. */
+SCENARIO(a_member_of_a_share_may_acknowledge_in_batches)
+{
+    struct actor *worker = returns_to_backlog("version=4", "$share/s/jobs", 500);
+    world_run_for(125000);
+    expect_that(work_off_batches(worker, 10, 50) < 1000);
+    world_run_for(10000);
+    publish_jobs(500);
+    expect_that(work_off_batches(worker, 10, 50) < 1000);
+}
+
+/* Its PUBCOMPs come in bursts, because each PUBREL waits behind the messages that were sent ahead.
+ */
+SCENARIO(a_slow_client_with_qos_2_is_not_buried_either)
+{
+    start_cluster(1);
+    struct actor *worker = connects(A, "client=worker version=4");
+    struct actor *shop   = connects(A, "client=shop clean");
+    subscribes(worker, "filter=jobs qos=2");
+    for (int i = 0; i < 1000; i++)
+        sends(shop, "PUBLISH topic=jobs payload=%d qos=2", i);
+    world_run_for(100);
+    for (int packets = 0; packets < 600; packets++) {
+        expect_within(1000, !is_text(next_packet(worker), ""));
+        bool is_message = str_starts(str_of(next_packet(worker)), STR("PUBLISH"));
+        receives(worker, is_message ? "PUBLISH" : "PUBREL");
+        if (is_message)
+            world_run_for(50);
+        sends(worker, is_message ? "PUBREC" : "PUBCOMP");
+    }
+    int ahead = 0;
+    for (world_run_for(50); !is_text(next_packet(worker), ""); ahead++)
+        receives(worker,
+                 str_starts(str_of(next_packet(worker)), STR("PUBLISH")) ? "PUBLISH" : "PUBREL");
+    expect_that(ahead <= 40);
+}
+
 SCENARIO(a_receive_maximum_applies_from_the_start)
 {
     struct actor *worker = returns_to_backlog("expiry=60 receive_maximum=300", "jobs", 500);

@@ -416,6 +416,7 @@ on_pubrec(struct conn *c, struct mqtt_conn *m, struct flight *flight, uint16_t i
         return;
     }
     flight->has_pubrec = true;
+    mqtt_note_pubrec(c, m, flight);
     mqtt_share_acknowledged(m->session, flight);
     mqtt_server_of(c)->checkpoint->pubrec_stamp = server_stamp(conn_server(c));
     /* This must be on disk before PUBREL is sent.  After PUBREL, the client would take a resent

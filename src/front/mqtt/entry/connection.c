@@ -443,6 +443,8 @@ front_resume(struct conn *c)
         return ERR_REFUSED; /* closes the conn */
     if (m->session)
         mqtt_deliver(c, m);
+    if (m->session && m->pacing->window.widened_for_shares > 0)
+        mqtt_shares_deliver(m->session);
     if (conn_has_ended(c))
         front_end(c);
     return ERR_OK;

@@ -25,12 +25,14 @@ static inline bool
 mqtt_has_quota_for_share(const struct mqtt_conn *m)
 {
     return m->quota > 0 &&
-           (!m->is_paced || mqtt_used_quota(m) < window_paced_size(&m->pacing->window));
+           (!m->is_paced || mqtt_used_quota(m) < window_share_size(&m->pacing->window));
 }
 
 /* Call this when the flight's PUBLISH is sent.  m->quota must be above 0, but the window may be
  * full.  When silence widens the window, the conn is resumed. */
 void mqtt_take_quota(struct conn *c, struct mqtt_conn *m, struct flight *flight);
+/* Call this for the first PUBREC of a flight. */
+void mqtt_note_pubrec(struct conn *c, struct mqtt_conn *m, const struct flight *flight);
 /* Call this when the client has finished the flight. */
 void mqtt_return_quota(struct conn *c, struct mqtt_conn *m, const struct flight *flight);
 
