@@ -190,7 +190,7 @@ mqtt_explain_unstored(struct conn *c, struct str topic, enum err err)
 void
 mqtt_explain_filter(struct conn *c, struct str filter, uint8_t reason, const char *why)
 {
-    if (reason == MQTT_FILTER_INVALID)
+    if (reason == MQTT_FILTER_INVALID && !why)
         why = describe_bad_filter(filter);
     else if (reason == MQTT_NOT_AUTHORIZED && str_holds(filter, STR("$hearsay/")))
         why = "the topics below $hearsay/ belong to the broker; choose another filter";

@@ -68,6 +68,7 @@ CASES = {
     "binary filter": (lambda login: connect(b"s", login) + subscribe(b"\xff\0\n"), re.escape(r"'\xff\x00\x0a'") + ".*must be UTF-8"),
     "name of a share": (lambda login: connect(b"t", login) + subscribe(b"$share/+/lamps"), r"'\$share/\+/lamps': the NAME in"),
     "share without filter": (lambda login: connect(b"u", login) + subscribe(b"$share/lamps"), "the FILTER in .* is missing"),
+    "history without filter": (lambda login: connect(b"v", login) + subscribe(b"$from/10m"), r"'\$from/10m': a filter must follow"),
     "publish": (lambda login: connect(b"k", login) + packet(0x30, text(b"doors/1")) * 50, "dropped .*'k', topic 'doors/1': .*check NAME publish"),
     "long message": (lambda login: connect(b"l", login) + packet(0x30, text(b"lamps/1") + bytes(2000)), "max-message"),
     "long packet": (lambda login: connect(b"m", login) + packet(0x30, bytes(5000)), "closed .*'m': .*mqtt-packet-size"),

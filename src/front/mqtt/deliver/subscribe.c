@@ -273,10 +273,13 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
             a->taken = applied;
             return;
         }
-        applied = a->taken;
+        const struct str whole = str_cut(p->filters, applied + 2, a->taken - 1); /* with a prefix */
+        applied                = a->taken;
         if (refusal == 0 && is_new)
             refusal = add_filter(c, m, a, f.text, is_shared);
-        if (refusal != 0 && refusal != MQTT_NOT_ACCEPTED) /* parse_history() reports its own */
+        if (f.text.n == 0) /* the decoder refuses an empty filter, so it had a prefix */
+            mqtt_explain_filter(c, whole, refusal, "a filter must follow, as in $from/10m/home/#");
+        else if (refusal != 0 && refusal != MQTT_NOT_ACCEPTED) /* parse_history() reports its own */
             mqtt_explain_filter(c, f.text, refusal, NULL);
         struct subscription *subscription = refusal == 0 ? subscriptions_find(all, f.text) : NULL;
         if (subscription)
