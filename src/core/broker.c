@@ -783,10 +783,10 @@ broker_deadline(const struct broker *b)
     if (!list_is_empty(&b->sessions.leaving) || b->is_trimming)
         return (struct mono){0};
     struct mono at = mono_min(links_deadline(b), cluster_deadline(b));
-    at = mono_min(at, mono_min(gossip_deadline(&b->gossip), sweep_deadline(&b->sessions)));
-    at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
-    at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
-    at = mono_min(at, mono_min(newcomer_deadline(&b->newcomer), live_deadline(b)));
+    at             = mono_min(at, mono_min(gossip_deadline(&b->gossip), b->sessions.sweeps_due_at));
+    at             = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
+    at             = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
+    at             = mono_min(at, mono_min(newcomer_deadline(&b->newcomer), live_deadline(b)));
     at = mono_min(at, mono_min(deferral_deadline(&b->deferral, &b->commits), b->recovery_ends));
     at = mono_min(at, unstored_copies_deadline(b));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));

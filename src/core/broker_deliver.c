@@ -281,7 +281,7 @@ deliver_repaired(struct broker *b)
 void
 deliver_read(struct broker *b)
 {
-    if (list_is_empty(&b->sessions.wants_disk) && sweep_deadline(&b->sessions).ms == MONO_NEVER.ms)
+    if (list_is_empty(&b->sessions.wants_disk) && b->sessions.sweeps_due_at.ms == MONO_NEVER.ms)
         return; /* nearly always */
     struct effect   e = {.kind = EFFECT_READ};
     struct session *s;
@@ -293,4 +293,5 @@ deliver_read(struct broker *b)
     e.read.reader = SWEEP_READER;
     if (sweep_turn(&b->sessions, &b->journal, b->now, &e.read.read))
         out_add(&b->out, &e);
+    b->sessions.sweeps_due_at = sweep_deadline(&b->sessions);
 }

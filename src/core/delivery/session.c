@@ -53,6 +53,7 @@ sessions_init(struct sessions *all)
     list_init(&all->reading);
     sweep_init(&all->sweep);
     sweep_init(&all->tail_sweep);
+    all->sweeps_due_at = MONO_NEVER;
     shelf_init(&all->shelf);
 }
 

@@ -199,10 +199,12 @@ struct sessions {
     bool             wants_commit; /* a session waits for deferred messages; the broker clears it */
     bool             is_disk_failing;
     struct sweep     sweep, tail_sweep; /* the first one is the disk sweep */
-    uint32_t         reads;             /* under way, also for sessions that are gone */
-    size_t           page_bytes;        /* of all pages that sessions hold */
-    uint64_t         deliveries;
-    uint64_t         revivals;   /* journal.revivals at the last sessions_on_revivals() */
+    struct mono
+             sweeps_due_at; /* not later than sweep_deadline(), and cheaper to ask in each turn */
+    uint32_t reads;         /* under way, also for sessions that are gone */
+    size_t   page_bytes;    /* of all pages that sessions hold */
+    uint64_t deliveries;
+    uint64_t revivals;           /* journal.revivals at the last sessions_on_revivals() */
     struct mark_list *below;     /* what lies below an lsn, for all that are woken there ... */
     uint64_t          below_lsn; /* ... which is this one; 0: none */
     struct tail_item  borrowed;  /* see sessions_lend(); lsn 0: none */

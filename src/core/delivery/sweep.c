@@ -67,6 +67,7 @@ sweep_join(struct sessions *all, struct session *s, const struct journal *j)
         return false;
     if (list_is_empty(&s->wants_disk))
         list_push_back(&all->tail_sweep.waiting, &s->wants_disk);
+    all->sweeps_due_at = (struct mono){0};
     return true;
 }
 
@@ -500,7 +501,8 @@ sweep_on_page(struct sessions *all, struct page *page)
 {
     struct sweep *w = &all->sweep;
     CHECK(w->state == SWEEP_READING);
-    w->state = page && scan_page(all, w, page) ? SWEEP_SCANNING : SWEEP_ENDING;
+    all->sweeps_due_at = (struct mono){0};
+    w->state           = page && scan_page(all, w, page) ? SWEEP_SCANNING : SWEEP_ENDING;
     while (!page && !list_is_empty(&w->members))
         give_page(all, LIST_OF(w->members.next, struct sweep_member, in), w->lsn);
     page_drop(page);
