@@ -50,8 +50,7 @@ health_judge(const struct health_facts *f)
     h.is_able               = f->has_caught_up && can_store && h.illness == ILLNESS_NONE;
     h.accepts_publishes     = can_store && !f->is_stopping && h.kind != READINESS_DISK;
     h.is_overdue            = f->is_overdue && f->has_slow_syncs && has_much_faster_peer(f);
-    h.is_relieved           = f->disk == HEALTH_DISK_WORKS
-                                  ? f->is_behind_able_peer || h.illness == ILLNESS_STALLING || h.is_overdue
-                                  : f->has_able_peer;
+    bool must_hand_over = f->is_behind_able_peer || h.illness == ILLNESS_STALLING || h.is_overdue;
+    h.is_relieved       = f->disk == HEALTH_DISK_WORKS ? must_hand_over : f->has_able_peer;
     return h;
 }

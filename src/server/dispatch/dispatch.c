@@ -686,22 +686,24 @@ dispatch_turn(struct server *s)
     if (h->tick.slot == 0)
         loop_timer_set(s->loop, &h->tick, mono_after(server_now(s), TICK_MS));
     server_services(s)->coordination(s, &cluster);
-    bool is_passive                = !server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE;
-    const struct readiness   ready = server_readiness(s);
-    bool                     is_relieved = ready.is_relieved;
-    const struct groups_view v           = {.is_asked   = is_asked,
-                                            .is_passive = is_passive || group_starts_settle(s) || is_relieved,
-                                            .gives_up_leases =
-                                                is_relieved && (ready.is_overdue || !can_store(s)),
-                                            .is_token_doubtful = is_token_doubtful(s, &cluster),
-                                            .holds_back = delays_are_publishing(s) && !ready.is_overdue,
-                                            .now        = server_now(s),
-                                            .token      = cluster.token,
-                                            .count      = cluster.count,
-                                            .at         = cluster.reachable,
-                                            .slow       = cluster.slow,
-                                            .has_older  = !server_may_limit_workers(s),
-                                            .is_full    = !can_store(s)};
+    const struct readiness ready = server_readiness(s);
+
+    bool is_passive            = !server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE;
+    bool is_relieved           = ready.is_relieved;
+    const struct groups_view v = {
+        .is_asked          = is_asked,
+        .is_passive        = is_passive || group_starts_settle(s) || is_relieved,
+        .gives_up_leases   = is_relieved && (ready.is_overdue || !can_store(s)),
+        .is_token_doubtful = is_token_doubtful(s, &cluster),
+        .holds_back        = delays_are_publishing(s) && !ready.is_overdue,
+        .now               = server_now(s),
+        .token             = cluster.token,
+        .count             = cluster.count,
+        .at                = cluster.reachable,
+        .slow              = cluster.slow,
+        .has_older         = !server_may_limit_workers(s),
+        .is_full           = !can_store(s),
+    };
     if (!server_may_group(s))
         return;
     end_stale_readers(s, is_relieved);
