@@ -164,6 +164,30 @@ SCENARIO(a_slow_client_with_qos_2_is_not_buried_either)
     expect_that(ahead <= 40);
 }
 
+/* Its PUBRECs open the window, and no PUBCOMP would find it full and resume the delivery. */
+SCENARIO(a_client_with_qos_2_goes_on_when_it_gets_faster)
+{
+    start_cluster(1);
+    struct actor *worker = connects(A, "client=worker version=4 clean keep_alive=60");
+    struct actor *shop   = connects(A, "client=shop clean");
+    subscribes(worker, "filter=jobs qos=2");
+    for (int i = 0; i < 2000; i++)
+        sends(shop, "PUBLISH topic=jobs payload=%d qos=2", i);
+    world_run_for(1000);
+    for (int i = 0; i < 20; i++) {
+        receives(worker, "PUBLISH");
+        world_run_for(100);
+        sends(worker, "PUBREC");
+    }
+    for (int i = 0; i < 20; i++) {
+        receives(worker, "PUBREL");
+        sends(worker, "PUBCOMP");
+    }
+    world_run_for(100);
+    acknowledges(worker, true);
+    expect_within(5000, str_holds(str_of(payloads(worker)), STR("1999")));
+}
+
 SCENARIO(a_receive_maximum_applies_from_the_start)
 {
     struct actor *worker = returns_to_backlog("expiry=60 receive_maximum=300", "jobs", 500);

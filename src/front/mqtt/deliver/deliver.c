@@ -456,12 +456,14 @@ mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     }
     if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
         on_pubrec(c, m, flight, p->id);
-        return ERR_OK;
-    }
-    if (flight)
+        if (!was_full || !m->is_paced) /* otherwise the window may have grown */
+            return ERR_OK;
+        has_room = true;
+    } else if (flight) {
         has_room = finish_flight(c, m, flight, p->reason) || was_full;
-    else
+    } else {
         has_room = p->type == MQTT_PUBCOMP && mqtt_packet_ids_on_pubcomp(m->session, p->id);
+    }
     if (has_room || m->session->retained) { /* retained messages may have a smaller window */
         mqtt_deliver(c, m);
         mqtt_shares_deliver(m->session);
