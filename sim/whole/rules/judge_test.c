@@ -1687,7 +1687,7 @@ static const struct damage damages[] = {
     EXCUSED(session_is_lost, session_is_kept, crash, session_change_not_replicated),
     NOT_EXCUSED(session_is_lost, session_is_kept, stop),
     EXCUSED(session_comes_back, ended_session_is_gone, cut, session_change_not_replicated),
-    EXCUSED(session_is_taken_back, ended_session_is_gone, cut, session_change_not_replicated),
+    NOT_EXCUSED(session_is_taken_back, ended_session_is_gone, cut),
     NOT_EXCUSED(session_is_taken_back, ended_session_is_gone, crash),
     NOT_EXCUSED(session_misses_message, session_misses_nothing, cut),
     NOT_EXCUSED(session_misses_message, session_misses_nothing, flip_bit_while_peer_restarts),
