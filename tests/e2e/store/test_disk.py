@@ -426,6 +426,7 @@ def test_a_failing_disk_gets_no_work(failing):
 def test_lines_whose_commit_fails(failing):
     # Broken if lines that may be stored are answered as refused: their client sends them again.
     cluster, shim, a, b = failing
+    cluster.wait_coordinator(b)  # storing the election's result must not be the commit that fails
     before = a.publish("x", "before", "?acks=all&timeout=20s")["id"]
     for query in ("", "?acks=2&timeout=1s"):
         shim.fail("wal-eio")
