@@ -17,7 +17,6 @@ from support.mixed_cluster import RELEASE_0_5
 from support.releases import build
 from support.remote_clients import RemoteClient, assert_refused, finish
 
-pytestmark = pytest.mark.ci
 Connect = Callable[..., list[RemoteClient]]
 UNKNOWN_ID = "0123456789abcdef-1"
 
@@ -37,6 +36,7 @@ def outcomes(call: Any) -> list[tuple[str, bool]]:
     return [(change["was"], change["changed"]) for change in call.value()]
 
 
+@pytest.mark.ci
 def test_single_jobs(cluster: Cluster, connect: Connect) -> None:
     # Broken if a list ends with its first page, or a call changes other jobs than it names.
     [broker] = cluster.make(1)
@@ -66,6 +66,7 @@ def test_single_jobs(cluster: Cluster, connect: Connect) -> None:
         assert c.discard_dead(c.form).value() == 2 and c.retry_dead(c.form).value() == 0
 
 
+@pytest.mark.long
 def test_the_limit_of_cancellations_is_final(cluster: Cluster, connect: Connect) -> None:
     # Broken if the client repeats the call until its timeout, and then blames the connection.
     [broker] = cluster.make(1)
@@ -78,6 +79,7 @@ def test_the_limit_of_cancellations_is_final(cluster: Cluster, connect: Connect)
     assert_refused([c.cancel_jobs("g", ids[-1]) for c in clients], "too_many")
 
 
+@pytest.mark.ci
 def test_listed_jobs_are_partial_while_a_member_is_missing(cluster: Cluster, connect: Connect) -> None:
     # Broken if the client drops the mark, which is on the page and not on its jobs.
     broker, other = cluster.make(2)
@@ -88,6 +90,7 @@ def test_listed_jobs_are_partial_while_a_member_is_missing(cluster: Cluster, con
         assert [job["partial"] for job in c.jobs("g").value()] == [True], c.form
 
 
+@pytest.mark.ci
 def test_a_body_that_was_cut_is_not_parsed(broker: Broker) -> None:
     # Broken if json() reports a syntax error in a valid body, or returns the first digits of a number.
     groups.make(broker)
@@ -103,6 +106,7 @@ def test_a_body_that_was_cut_is_not_parsed(broker: Broker) -> None:
         assert "only the start of its 5002 bytes" in done.stderr, done.stderr
 
 
+@pytest.mark.ci
 def test_workers_name_themselves(cluster: Cluster, connect: Connect) -> None:
     # Broken if an operator cannot tell which process has failed a job, or a browser invents a name.
     [broker] = cluster.make(1)
@@ -121,6 +125,7 @@ def test_workers_name_themselves(cluster: Cluster, connect: Connect) -> None:
         assert re.match(pattern, broker.http("GET", path).json()["worker"]), c.form
 
 
+@pytest.mark.ci
 def test_an_older_broker_has_to_be_upgraded(cluster: Cluster, connect: Connect) -> None:
     # Broken if 0.5.0's answer "no such group" is passed on, or a retry of one job falls back to all dead letters.
     [broker] = cluster.make(1, program=build(RELEASE_0_5))
