@@ -176,13 +176,13 @@ struct session {
     uint16_t     read_count_max; /* as in FACT_SUBSCRIBE */
     bool         counts;         /* as in struct read */
     bool         is_alone;       /* sweeps cannot help it now */
-    bool seeks_lsn; /* its next read only finds its place in the log, so that it can join a sweep */
-    bool is_early;
-    bool takes_relayed;    /* see relayed.h */
-    bool ignores_gaps;     /* its client is not told of gaps */
-    bool live_next;        /* live messages and those of the log take turns */
-    uint64_t awaited_lsn;  /* see session_await_commit(); 0: it does not wait */
-    uint64_t deferred_lsn; /* of the last matching batch that it may not read yet, or 0 */
+    bool         seeks_lsn;      /* the next read finds the position that a sweep needs */
+    bool         is_early;
+    bool         takes_relayed; /* see relayed.h */
+    bool         ignores_gaps;  /* its client is not told of gaps */
+    bool         live_next;     /* live messages and those of the log take turns */
+    uint64_t     awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
+    uint64_t     deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
     uint64_t cursor_stamp; /* of the cursor that it began with, if its client heeds marks; or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
