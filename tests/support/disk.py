@@ -144,6 +144,10 @@ class Shim:
             f.write(what)
         os.rename(self.word + ".new", self.word)
 
+    def fail_commit_of(self, text):
+        """Writes to the WAL fail from the first that contains `text`, so none of the broker's own commits fails first."""
+        self.fail(f"wal-trap={text}")
+
     def work(self):
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.word)

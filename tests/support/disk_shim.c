@@ -4,6 +4,7 @@
  *
  *   write-eio      pwrite fails with EIO        write-enospc   ... with ENOSPC
  *   wal-eio        pwrite to the WAL alone      fsync-eio      fsync and fdatasync fail
+ *   wal-trap=TEXT  turns into wal-eio at the first write to the WAL that contains TEXT
  *   read-only      whatever writes fails with EROFS, and statvfs says so
  *   fsync-waits    fsync and fdatasync wait as long as that stands there; the first that does
  *                  makes the file $DISK_SHIM.waits, so that a test knows that one hangs there
@@ -83,9 +84,25 @@ fails(int fd)
     return 1;
 }
 
+static void
+check_trap(int fd, const void *p, size_t n)
+{
+    char        text[64];
+    const char *path = getenv("DISK_SHIM");
+    FILE       *file = says("wal-trap=") && is_ours(fd, "-wal") ? fopen(path, "r+e") : NULL;
+    if (!file)
+        return;
+    if (fscanf(file, "wal-trap=%63s", text) == 1 && memmem(p, n, text, strlen(text))) {
+        rewind(file);
+        fputs("wal-eio ", file);
+    }
+    fclose(file);
+}
+
 ssize_t
 pwrite64(int fd, const void *p, size_t n, off64_t at)
 {
+    check_trap(fd, p, n);
     return fails(fd) ? -1 : REAL(pwrite64)(fd, p, n, at);
 }
 

@@ -344,8 +344,8 @@ def test_an_outcome_that_is_unknown(cluster):
     shim = Shim(cluster.folder)
     b = cluster.add(*free_ports(1), env=shim.env()).start()
     publish(b, "before\n")
-    shim.fail("wal-eio")
-    done = b.cli("publish", "--topic", "x", "--lines", "--timeout", "2s", stdin="one\ntwo\n")
+    shim.fail_commit_of("doomed")
+    done = b.cli("publish", "--topic", "x", "--lines", "--timeout", "2s", stdin="doomed\ntwo\n")
     ids = re.findall(r"line (\d): outcome unknown \(id (\w{16}-\d+) if it is stored\): ",
                      done.stderr)
     assert done.returncode == 1 and [n for n, _ in ids] == ["1", "2"], done.stderr

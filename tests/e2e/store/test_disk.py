@@ -385,8 +385,8 @@ def test_a_commit_that_fails(failing):
     # the brokers do not agree afterwards.
     cluster, shim, a, b = failing
     before = a.publish("x", "before", "?acks=all&timeout=20s")["id"]
-    shim.fail("wal-eio")
-    status, problem = post(a, "unknown", "x")
+    shim.fail_commit_of("doomed")
+    status, problem = post(a, "doomed", "x")
     assert (status, problem["code"]) == (503, "outcome_unknown"), problem
     assert problem["id"].startswith(stream_of(before) + "-")
     assert post(a, "refused", "x")[0] == 507
@@ -398,7 +398,7 @@ def test_a_commit_that_fails(failing):
     held = [{m["id"]: m["body"] for m in x.read_all()} for x in (a, b)]
     assert held[0] == held[1]
     # It was pushed beside its commit, so it is at the other one, and comes home from there.
-    assert held[0][problem["id"]] == "unknown"
+    assert held[0][problem["id"]] == "doomed"
     assert "refused" not in held[0].values()
     after = next(i for i, body in held[0].items() if body == "after")
     assert stream_of(after) != stream_of(before), "the stream is burned"
@@ -414,8 +414,8 @@ def test_a_failing_disk_gets_no_work(failing):
     groups.wait_group(a, b)
     sent = b.publish("t/a", "x")["id"]
     assert [m["id"] for m in groups.take(a)] == [sent]
-    shim.fail("wal-eio")
-    assert post(a, "unknown", "x")[0] == 503
+    shim.fail_commit_of("doomed")
+    assert post(a, "doomed", "x")[0] == 503
     assert groups.call(a, "g/done", id=sent).status == 507
     assert groups.take(a, wait=1) == []
     groups.done(b, *groups.take(b))
@@ -426,11 +426,10 @@ def test_a_failing_disk_gets_no_work(failing):
 def test_lines_whose_commit_fails(failing):
     # Broken if lines that may be stored are answered as refused: their client sends them again.
     cluster, shim, a, b = failing
-    cluster.wait_coordinator(b)  # storing the election's result must not be the commit that fails
     before = a.publish("x", "before", "?acks=all&timeout=20s")["id"]
-    for query in ("", "?acks=2&timeout=1s"):
-        shim.fail("wal-eio")
-        answer = a.http("POST", "/topics/x" + query, "one\ntwo\n",
+    for turn, query in enumerate(("", "?acks=2&timeout=1s")):
+        shim.fail_commit_of(f"doomed-{turn}")
+        answer = a.http("POST", "/topics/x" + query, f"doomed-{turn}\ntwo\n",
                         {"Content-Type": "application/x-ndjson"})
         problems = [json.loads(line) for line in answer.body.splitlines()]
         assert [(p["status"], p["code"]) for p in problems] == [(503, "outcome_unknown")] * 2
