@@ -18,7 +18,8 @@ void
 stop_catch(void)
 {
     for (unsigned i = 0; i < sizeof signums / sizeof *signums; i++) {
-        struct sigaction old, new = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+        struct sigaction old,
+            new = {.sa_handler = on_signal, .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
         if (sigaction(signums[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL)
             sigaction(signums[i], &new, NULL);
     }

@@ -10,8 +10,9 @@
 #include <stdbool.h>
 
 /* Installs the handlers for the three signals; call it before sending begins.  A signal that is
- * ignored, as under nohup, or that already has a handler, is left alone.  The handlers do not
- * restart system calls, so a blocking call may fail with EINTR. */
+ * ignored, as under nohup, or that already has a handler, is left alone.  System calls are
+ * restarted, because stdio drops its output if a write is interrupted.  So open the input before
+ * this call, and wait for it with stop_wait_for_input(). */
 void stop_catch(void);
 /* Returns the number of the last signal that the handlers have caught, or 0 if there was none.  The
  * number is never cleared.  Catching a signal restores its default action, until stop_catch() is

@@ -1,19 +1,23 @@
 """Clients with several brokers to choose from, while brokers die."""
 
 import contextlib
+import fcntl
 import json
 import re
 import signal
 import socket
 import subprocess
+import sys
+import termios
 import threading
 import time
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
 from support.client import Client, Feeder, broker_list
-from support.cluster import free_ports, hearsay, wait_for
+from support.cluster import BIN, clean_env, free_ports, hearsay, wait_for
 from support.speed import seconds_of
 
 FAILOVER_S = 2  # the goal after a kill -9
@@ -195,6 +199,27 @@ def publish_lines(*brokers, extra=()):
 def stored(cluster, broker):
     cluster.wait_equal(timeout=30)
     return Counter(int(m["body"].split()[1]) for m in broker.read_all())
+
+
+def test_an_interrupt_loses_no_receipt_that_waits_for_its_reader(broker, tmp_path):
+    # Broken if a signal ends a blocked write, and the receipts in it are dropped.
+    (tmp_path / "lines").write_text("x\n" * 100_000)
+    command = [BIN, "publish", "--broker", broker_list(broker), "--topic", "x", "--lines", "--json"]
+    with open(tmp_path / "lines", "rb") as lines, subprocess.Popen(
+            command, stdin=lines, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_env()) as writer:
+        status, pipe_bytes = Path(f"/proc/{writer.pid}/status"), fcntl.fcntl(writer.stdout, fcntl.F_GETPIPE_SZ)
+
+        def is_blocked():
+            unread = int.from_bytes(fcntl.ioctl(writer.stdout, termios.FIONREAD, bytes(4)), sys.byteorder)
+            return unread > pipe_bytes // 2 and "(sleeping)" in status.read_text()
+
+        try:
+            wait_for(is_blocked, 20, "a full pipe")
+            writer.send_signal(signal.SIGINT)
+            wait_for(lambda: re.search(r"ShdPnd:\s+0+\n", status.read_text()), 20, "the signal to arrive")
+        finally:
+            receipts, summary = writer.communicate(timeout=60)
+    assert summary.decode().endswith(f"\n{len(receipts.splitlines())} published, 0 failed\n")
 
 
 @pytest.mark.long
