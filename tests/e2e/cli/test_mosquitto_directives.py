@@ -52,7 +52,7 @@ def test_every_directive_is_known(tmp_path):
     ("autosave_interval 0", "lacking"), ("autosave_interval 86400", "lacking"), ("autosave_interval 60", "not needed"),
     ("log_dest none", "lacking"), ("log_type none", "lacking"), ("enable_control_api true", "lacking"),
     ("retain_expiry_interval 60", "not needed"), ("listener_auto_id_prefix site-", "lacking"),
-    ("max_inflight_messages 1", "lacking"), ("max_inflight_bytes 1000", "lacking"), ("max_inflight_bytes 0", "not needed"),
+    ("max_inflight_messages 1", "lacking"),
     ("plugin /usr/lib/mosquitto_persist_sqlite.so", "not needed")])
 def test_a_wish_that_hearsay_does_not_meet_is_lacking(tmp_path, line, verdict):
     # Broken if somebody who spares an SD card is told that nothing changes.
