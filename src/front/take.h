@@ -74,7 +74,8 @@ struct taken {
     /* Some broker did not answer, or a message that the client needs did not arrive here in time.
      * So the will of the client's previous connection may still reach this broker's log later,
      * although the client is connected again. */
-    bool is_alone;
+    bool       is_alone;
+    struct str ends; /* client_taken.ends, which is valid only during mqtt_taken() */
 };
 /* Delivers the result of server_take().  `err` is OK, or STALE if the client has connected again
  * meanwhile.  `taken` is borrowed for the call, but its session and records are blobs, of which
@@ -106,6 +107,9 @@ struct handover_reply {
     /* If this is not 0, nothing is handed over until the other broker has confirmed its request;
      * see struct client_given. */
     uint64_t doubted_stamp;
+    /* See struct client_given.  Both are valid until the next call. */
+    struct str           records;
+    const struct vector *ends;
 };
 /* Answers another broker's request `d` for a session, and overwrites *reply.  Unless it refuses,
  * the function closes the client's connection to this broker, and sends or drops its will.  It

@@ -12,6 +12,7 @@
 #include "core/types/page.h"
 #include "core/types/vector.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 void
@@ -39,8 +40,10 @@ takeover_fini(struct takeover *t)
 {
     struct take *take;
     struct give *give;
-    for (uint32_t at = 0; (take = pool_next(&t->takes, &at));)
+    for (uint32_t at = 0; (take = pool_next(&t->takes, &at));) {
         blob_drop(take->best);
+        buf_fini(&take->ends);
+    }
     for (uint32_t at = 0; (give = pool_next(&t->gives, &at));)
         blob_drop(give->what);
     pool_fini(&t->takes);
@@ -84,6 +87,7 @@ static void
 end_take(struct broker *b, struct take *t)
 {
     blob_drop(t->best);
+    buf_fini(&t->ends);
     list_remove(&t->in);
     map_remove(&b->takeover.by_key, t->key, t);
     pool_give(&b->takeover.takes, t);
@@ -103,6 +107,11 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
         const struct owned client = {t->key, t->stamp, t->user};
         e.taken.take              = owned_add(&b->takeover, &client);
         owned_tell(b, &client, roster_linked(&b->roster) & ~t->sent_to);
+    }
+    if (t->ends.n > 0) {
+        uint8_t *text = blob_new(t->ends.n);
+        out_drop(&b->out, text);
+        e.taken.ends = str_copy(&text, buf_str(&t->ends));
     }
     if (t->best) { /* the effect points into the handover */
         blob_keep(t->best);
@@ -309,6 +318,8 @@ on_give(struct broker *b, const struct frame_give *g)
         retry_take(b, t, (uint8_t)slot);
         return;
     }
+    if (what->kind == HANDOVER_NOTHING && t->awaited >> slot & 1)
+        buf_append(&t->ends, what->body);
     t->awaited &= ~(1u << slot);
     /* Without a direct link, an empty answer may come from a neighbour on behalf of a dead
      * broker. */
@@ -460,6 +471,26 @@ ask_front(struct broker *b)
     }
 }
 
+/* Returns true unless the asking broker is known to have the message, or its stream has retired. */
+static bool
+may_asker_lack(const struct broker *b, const struct give *g, struct mark m)
+{
+    const struct stream *s    = journal_find(&b->journal, m.stream);
+    int                  slot = roster_find(&b->roster, &g->to);
+    return s && (slot < 0 || s->known[slot] < m.seq);
+}
+
+static bool
+needs_ends(const struct broker *b, const struct give *g, const struct client_given *given)
+{
+    if (given->records.n == 0 || g->id == 0 || g->what->kind != HANDOVER_NOTHING)
+        return false;
+    for (uint32_t i = 0; i < given->ends->count; i++)
+        if (may_asker_lack(b, g, given->ends->at[i]))
+            return true;
+    return given->has_published; /* the end may be on its way to this disk */
+}
+
 enum err
 broker_give(struct broker *b, const struct fact *f)
 {
@@ -475,6 +506,11 @@ broker_give(struct broker *b, const struct fact *f)
         g->what         = handover_copy(f->give.what);
         g->lsn          = f->give.lsn;
         g->is_unlocated = g->what->sent_count > 0;
+    }
+    if (needs_ends(b, g, &f->give)) {
+        CHECK(f->give.records.n <= sizeof g->records);
+        g->records_bytes = (uint8_t)f->give.records.n;
+        memcpy(g->records, f->give.records.p, g->records_bytes);
     }
     g->serial = f->give.has_published ? b->own.queue.serial_next - 1 : 0;
     g->state  = GIVE_STORES;
@@ -571,12 +607,25 @@ locate_give(struct broker *b, struct give *g)
         h->seen_stamp = b->journal.stamp;
     if (find_seen(b, g))
         g->lsn = 0;
-    if (g->lsn == 0 && !g->is_unlocated) {
+    if (g->lsn == 0 && !g->is_unlocated && g->records_bytes == 0) {
         send_give(b, g);
         return;
     }
     g->state = GIVE_READS;
     list_push_back(&b->takeover.give_reads, &g->in);
+}
+
+/* Writes the lines of client_taken.ends.  An end of unknown origin gets the time 0. */
+static void
+list_ends(const struct broker *b, const struct give *g, const struct record_set *records,
+          struct buf *lines)
+{
+    for (uint32_t i = 0; i < records->rows && lines->n < HANDOVER_BODY_BYTES_MAX / 2; i++) {
+        const struct record *r = &records->row[i];
+        if (r->ended && may_asker_lack(b, g, r->mark))
+            buf_sayf(lines, "%.*s %" PRIu64 "\n", STR_ARG(r->key),
+                     r->origin.n > 0 ? r->lamport : 0);
+    }
 }
 
 static void
@@ -591,7 +640,13 @@ give_on_page(struct broker *b, struct give *g, const struct page *page)
         h.seen       = page->before;
         h.seen_count = page->before_count;
     }
+    struct buf ends = {0};
+    if (page->records) {
+        list_ends(b, g, page->records, &ends);
+        h.body = buf_str(&ends);
+    }
     struct handover *all = handover_copy(&h);
+    buf_fini(&ends);
     blob_drop(g->what);
     g->what = all;
     send_give(b, g);
@@ -665,7 +720,7 @@ begin_reads(struct broker *b)
     LIST_EACH(at, &all->give_reads)
     {
         struct give        *g = LIST_OF(at, struct give, in);
-        const struct lookup w = {.lsn = g->lsn, .sent = g->what};
+        const struct lookup w = {g->lsn, g->what, {g->records, g->records_bytes}};
         if (!start_lookup(b, &g->reader, &w))
             return;
         list_move_back(&all->gives_reading, at);

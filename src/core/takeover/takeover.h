@@ -30,7 +30,9 @@
  *   GIVE_STORES  if the front may have published a will or records, waits until the disk has
  *                answered every publish that this broker has accepted so far
  *   GIVE_READS   reads the store to translate lsns, which are valid only in this log, into marks
- *                and a vector, which all brokers understand; skipped if no read is needed
+ *                and a vector, which all brokers understand.  For an empty answer to a broker that
+ *                lags, it reads the ends of the client's sessions, so that this broker does not
+ *                resume its own copy of one.  Skipped if no read is needed
  *
  * A dead broker cannot answer, so each broker sends two things in advance:
  *
@@ -101,6 +103,7 @@ enum {
     TAKE_STALL_MS  = 100,
     TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */
     TAKE_READS_MAX = 32, /* most reads of the store at a time, for takes and gives together */
+    GIVE_PREFIX_BYTES_MAX = 30,
 };
 
 /* The reader id of each of this module's reads from the store has both of these bits set. */
@@ -139,7 +142,8 @@ struct take {
      * and a denial is better than a copy.  Of two handovers of one kind, the one with the higher
      * stamp is better.  At first this is the client's QoS 2 replica, if this broker has one. */
     struct handover *best;
-    struct list      in; /* link in the list for its state */
+    struct buf       ends; /* the bodies of the empty answers; see client_taken.ends */
+    struct list      in;   /* link in the list for its state */
     uint64_t         reader;
     uint8_t          records_bytes;
     /* Key prefixes of the records to read, one on each line. */
@@ -172,6 +176,8 @@ struct give {
     struct handover *what;
     struct list      in;
     uint64_t         reader;
+    /* The key prefix of the records whose ends an empty answer has to name, if any. */
+    uint8_t records_bytes, records[GIVE_PREFIX_BYTES_MAX];
 };
 
 /* A checkpoint: the position at which a broker's clients resume if that broker dies, unless their

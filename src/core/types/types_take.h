@@ -52,7 +52,8 @@ struct handover {
     uint64_t              seen_stamp; /* no message in `seen` has a higher stamp */
     const struct located *sent;       /* unacknowledged messages, in the order of sending */
     uint32_t              seen_count, sent_count;
-    struct str            body; /* the rest of the session; opaque to core */
+    /* The rest of the session, which is opaque to core; or client_taken.ends in an empty answer. */
+    struct str body;
 };
 
 /* Returns a copy of `h` in a single blob, which also holds copies of `seen`, `sent` and `body`.
@@ -109,6 +110,9 @@ struct client_taken {
     /* The last messages of the brokers that may have published the client's will. */
     const struct mark *after;
     uint32_t           after_count;
+    /* Ends of the client's records that this disk may still lack, as lines of "KEY LAMPORT".  They
+     * come from other brokers, and have not been checked. */
+    struct str ends;
 };
 
 /* EFFECT_ASKED: a client has connected to another broker.  The front closes the client's connection
@@ -140,6 +144,11 @@ struct client_given {
      * begun after the TAKE was sent.  Core ignores the other members, and repeats EFFECT_ASKED if
      * the asking broker confirms the TAKE (core/takeover/broker_confirm.c). */
     uint64_t doubted_stamp;
+    /* For an empty answer: the key prefix of the client's session records, and a vector that covers
+     * the ends of all sessions.  If the asking broker lacks a part of that vector, core reads the
+     * client's ends and names them.  Both are borrowed; an empty prefix asks for nothing. */
+    struct str           records;
+    const struct vector *ends;
 };
 
 /* FACT_SPARE: the unfinished QoS 2 handshakes of a client of this broker.  The peers keep this

@@ -47,7 +47,8 @@ void
 server_taken(struct server *s, const struct effect *e)
 {
     struct conn       *c     = pool_find(&s->conns.pool, e->taken.ref);
-    const struct taken taken = {e->taken.stamp, e->taken.what, e->taken.records, e->taken.is_alone};
+    const struct taken taken = {e->taken.stamp, e->taken.what, e->taken.records, e->taken.is_alone,
+                                e->taken.ends};
     if (!c)
         return;
     c->take = e->taken.take;
@@ -97,9 +98,9 @@ server_answer_asked(struct server *s)
             CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
             continue;
         }
-        const struct fact fact = {
-            .kind = FACT_GIVE,
-            .give = {q.give, reply.lsn, reply.has_published, &reply.what, reply.doubted_stamp}};
+        const struct fact fact = {.kind = FACT_GIVE,
+                                  .give = {q.give, reply.lsn, reply.has_published, &reply.what,
+                                           reply.doubted_stamp, reply.records, reply.ends}};
         server_step(s, &fact);
     }
 }

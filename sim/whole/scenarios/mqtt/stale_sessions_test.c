@@ -514,7 +514,7 @@ check_that_fleet_stays_ended(int waves, bool restarts, uint32_t broker)
         start_broker(B);
         world_run_for(15000);
     }
-    disk_set_slow(A, 300, 0);
+    disk_set_slow(A, 4000, 0);
     net_heal_all();
     expect_within(10000, read_metric(B, "links_open") == 1);
     for (int i = 0; i < WAVE; i++)
@@ -536,6 +536,11 @@ SCENARIO(a_handover_revives_no_session_that_ended_before_a_restart)
 SCENARIO(a_broker_resumes_no_session_whose_end_is_on_its_way)
 {
     check_that_fleet_stays_ended(1, false, A);
+}
+
+SCENARIO(a_broker_resumes_no_session_that_a_peer_ended_before_its_restart)
+{
+    check_that_fleet_stays_ended(1, true, A);
 }
 
 /* The client leaves a connection open at A, and ends its session at B behind a cut. */

@@ -315,27 +315,20 @@ remember_ends(struct mqtt_server *mqtt, struct str lines)
 }
 
 void
-mqtt_records_on_end(struct mqtt_server *mqtt, const struct record *r, bool is_own)
+mqtt_records_note_stored_end(struct mqtt_server *mqtt, struct mark end)
 {
-    mqtt_records_remember_end(mqtt, mqtt_key_id(r->key));
-    if (is_own)
-        mqtt->records->recent[mqtt_key_client(r->key) % RECENT_ENDS].end = r->mark;
-}
-
-struct mark
-mqtt_records_last_end(const struct mqtt_server *mqtt, uint64_t client)
-{
-    struct mark end = mqtt->records->recent[client % RECENT_ENDS].end;
-    /* Nobody must wait for a stream that has retired. */
-    bool is_current = end.stream != 0 && vector_has(server_visible_vector(mqtt->server), end);
-    return is_current ? end : (struct mark){0};
+    struct vector *ends = &mqtt->records->ends;
+    if (vector_raise(ends, end) == ERR_OK)
+        return;
+    vector_lower(ends, server_visible_vector(mqtt->server)); /* drops the retired streams */
+    (void)!vector_raise(ends, end);
 }
 
 void
 mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
 {
-    struct mqtt_records *p                = mqtt->records;
-    p->recent[client % RECENT_ENDS].until = mono_after(server_now(mqtt->server), RECENT_MS);
+    struct mqtt_records *p                       = mqtt->records;
+    p->end_is_recent_until[client % RECENT_ENDS] = mono_after(server_now(mqtt->server), RECENT_MS);
     mqtt_records_remember_end(mqtt, id);
 }
 
@@ -343,7 +336,7 @@ bool
 mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client)
 {
     return !mono_reached(server_now(mqtt->server),
-                         mqtt->records->recent[client % RECENT_ENDS].until);
+                         mqtt->records->end_is_recent_until[client % RECENT_ENDS]);
 }
 
 void
@@ -486,8 +479,10 @@ mqtt_records_restore(struct mqtt_server *mqtt, const struct record *r, struct st
     struct str  key         = r->key;
     struct buf *foreign_key = &mqtt->records->foreign_key;
     struct str  session     = str_cut(key, 0, MQTT_SESSION_KEY_BYTES);
-    if (r->ended)
+    if (r->ended) {
+        mqtt_records_note_stored_end(mqtt, r->mark);
         return;
+    }
     if (key.n == session.n) {
         mqtt->records->has_foreign_sessions |= !is_own;
         buf_reset(foreign_key);
@@ -637,6 +632,7 @@ mqtt_records_fini(struct mqtt_server *mqtt)
     buf_fini(&mqtt->records->deletions);
     buf_fini(&mqtt->records->published);
     buf_fini(&mqtt->records->foreign_key);
+    vector_fini(&mqtt->records->ends);
     map_fini(&mqtt->records->ended_ids);
     map_fini(&mqtt->records->earlier_ended_ids);
     map_fini(&mqtt->records->found);

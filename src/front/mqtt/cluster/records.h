@@ -71,11 +71,10 @@ struct mqtt_records {
     /* The value of server_own_publishes().answered (front/take.h) at the last tick.  If a publish
      * with a higher number is lost, the next tick schedules records again. */
     uint64_t answered_at_tick;
-    /* Indexed by the client's hash. */
-    struct recent_deletion {
-        struct mono until; /* other brokers may not have received the deletion before this time */
-        struct mark end;   /* this broker's latest stored end of a session */
-    } recent[RECENT_ENDS];
+    /* Indexed by the client's hash: until this time, other brokers may not have received the
+     * deletion of the client's records. */
+    struct mono   end_is_recent_until[RECENT_ENDS];
+    struct vector ends; /* covers the ends of sessions that this disk has */
     /* The ids of deleted wills and ended sessions, as keys.  A clean-up that finds many ids
      * replaces the second set with the first, so memory follows the ends of the last 20 s. */
     struct map ended_ids, earlier_ended_ids;
@@ -142,11 +141,8 @@ void mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, u
  * `client`?  Other brokers may then still have the record.  Clients share table entries, so the
  * function may also return true because of another client. */
 bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client);
-/* Notes the end of a session that the disk has stored.  `is_own`: this broker has published it. */
-void mqtt_records_on_end(struct mqtt_server *mqtt, const struct record *r, bool is_own);
-/* Returns a message of this broker that is not before its last stored end of a session of the
- * client whose id has the hash `client`.  The stream is 0 if this process knows of no such end. */
-struct mark mqtt_records_last_end(const struct mqtt_server *mqtt, uint64_t client);
+/* Adds the message that has ended a session to `ends`. */
+void mqtt_records_note_stored_end(struct mqtt_server *mqtt, struct mark end);
 /* Publishes all scheduled deletions and the session's scheduled records at once, regardless of the
  * rate limit and of older releases.  Call it before a handover.  Returns false if the log did not
  * take all of them; the rest stay scheduled, and the caller tries again soon. */

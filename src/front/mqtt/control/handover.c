@@ -26,6 +26,8 @@
 #include "front/past.h"
 #include "front/releases.h"
 
+#include <inttypes.h>
+
 /* The store would translate an lsn that retention has passed into the start of the log, which hides
  * from the other broker what the client has missed.  The session's record still has the position.
  */
@@ -99,12 +101,15 @@ static enum err
 give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
              struct handover_reply *reply)
 {
-    if (!d->is_clean)
-        reply->what.after = mqtt_records_last_end(mqtt, d->key);
-    if (!mqtt_records_has_recent_deletion(mqtt, d->key))
+    reply->has_published = mqtt_records_has_recent_deletion(mqtt, d->key);
+    if (reply->has_published) /* if the log takes nothing now, the client does not wait */
+        mqtt_records_flush_deletions(mqtt);
+    if (d->is_clean || d->is_late)
         return ERR_OK;
-    mqtt_records_flush_deletions(mqtt); /* if the log takes nothing now, the client does not wait */
-    reply->has_published = true;
+    buf_reset(&mqtt->text);
+    buf_sayf(&mqtt->text, MQTT_RECORDS "%016" PRIx64 "/", d->key);
+    reply->records = buf_str(&mqtt->text);
+    reply->ends    = &mqtt->records->ends;
     return ERR_OK;
 }
 

@@ -75,8 +75,10 @@ mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
     bool                 is_own = str_eq(r->origin, server_origin(mqtt->server));
     struct session_image theirs;
     mqtt->records->has_foreign_sessions |= !is_own;
-    if (r->ended)
-        mqtt_records_on_end(mqtt, r, is_own);
+    if (r->ended) {
+        mqtt_records_remember_end(mqtt, mqtt_key_id(r->key));
+        mqtt_records_note_stored_end(mqtt, r->mark);
+    }
     if (!s)
         return;
     if (is_own) {
@@ -87,6 +89,24 @@ mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
     } else if (image_get_record(r, &theirs)) {
         report_record(s, r, &theirs);
         repeat_retained(s, r, &theirs);
+    }
+}
+
+void
+mqtt_rival_on_named_ends(struct mqtt_server *mqtt, struct str lines)
+{
+    while (lines.n > 0) {
+        struct str            line = str_take_until(&lines, '\n');
+        struct str            key  = str_take_until(&line, ' ');
+        struct ownership_fact fact = {.kind = ON_RECORD, .record.has_ended = true};
+        if (key.n != MQTT_SESSION_KEY_BYTES || !str_to_u64(line, &fact.record.lamport))
+            continue;
+        struct mqtt_session *s = mqtt_records_find_session(mqtt, key);
+        mqtt_records_remember_end(mqtt, mqtt_key_id(key));
+        if (!s)
+            continue;
+        fact.record.was_forked = s->is_forked;
+        mqtt_session_report(s, fact);
     }
 }
 

@@ -21,5 +21,8 @@
 /* Looks for such a checkpoint.  Call this when the broker has caught up, before the sessions are
  * reviewed. */
 void mqtt_rival_on_caught_up(struct mqtt_server *mqtt);
+/* Takes note of the ends of sessions that other brokers have named in a takeover (struct taken),
+ * as if their records had arrived. */
+void mqtt_rival_on_named_ends(struct mqtt_server *mqtt, struct str lines);
 
 #endif

@@ -15,6 +15,7 @@
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/other_owners.h"
 #include "front/mqtt/control/restart.h"
+#include "front/mqtt/control/rival.h"
 #include "front/mqtt/wills/wills.h"
 
 #include <inttypes.h>
@@ -66,7 +67,9 @@ mqtt_taken(struct conn *c, enum err err, const struct taken *taken)
     struct mqtt_takeover *a = m->takeover;
     a->is_answered          = true;
     a->is_stale |= err != ERR_OK;
-    a->taken = *taken;
+    a->taken      = *taken;
+    a->taken.ends = STR("");
+    mqtt_rival_on_named_ends(mqtt_server_of(c), taken->ends);
     if (taken->session)
         blob_keep((void *)(uintptr_t)taken->session);
     if (taken->records)
