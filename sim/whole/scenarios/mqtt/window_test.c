@@ -138,16 +138,23 @@ SCENARIO(a_member_of_a_share_may_acknowledge_in_batches)
     expect_that(work_off_batches(worker, 10, 50) < 1000);
 }
 
+static struct actor *
+is_flooded_with_qos_2(const char *options, int count)
+{
+    start_cluster(1);
+    struct actor *worker = connects(A, "client=worker version=4 %s", options);
+    struct actor *shop   = connects(A, "client=shop clean");
+    subscribes(worker, "filter=jobs qos=2");
+    for (int i = 0; i < count; i++)
+        sends(shop, "PUBLISH topic=jobs payload=%d qos=2", i);
+    return worker;
+}
+
 /* Its PUBCOMPs come in bursts, because each PUBREL waits behind the messages that were sent ahead.
  */
 SCENARIO(a_slow_client_with_qos_2_is_not_buried_either)
 {
-    start_cluster(1);
-    struct actor *worker = connects(A, "client=worker version=4");
-    struct actor *shop   = connects(A, "client=shop clean");
-    subscribes(worker, "filter=jobs qos=2");
-    for (int i = 0; i < 1000; i++)
-        sends(shop, "PUBLISH topic=jobs payload=%d qos=2", i);
+    struct actor *worker = is_flooded_with_qos_2("", 1000);
     world_run_for(100);
     for (int packets = 0; packets < 600; packets++) {
         expect_within(1000, !is_text(next_packet(worker), ""));
@@ -167,12 +174,7 @@ SCENARIO(a_slow_client_with_qos_2_is_not_buried_either)
 /* Its PUBRECs open the window, and no PUBCOMP would find it full and resume the delivery. */
 SCENARIO(a_client_with_qos_2_goes_on_when_it_gets_faster)
 {
-    start_cluster(1);
-    struct actor *worker = connects(A, "client=worker version=4 clean keep_alive=60");
-    struct actor *shop   = connects(A, "client=shop clean");
-    subscribes(worker, "filter=jobs qos=2");
-    for (int i = 0; i < 2000; i++)
-        sends(shop, "PUBLISH topic=jobs payload=%d qos=2", i);
+    struct actor *worker = is_flooded_with_qos_2("clean keep_alive=60", 2000);
     world_run_for(1000);
     for (int i = 0; i < 20; i++) {
         receives(worker, "PUBLISH");
