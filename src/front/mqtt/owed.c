@@ -222,6 +222,45 @@ mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags)
 }
 
 void
+mqtt_owed_list(const struct mqtt_session *s, struct session_image *image)
+{
+    const struct mqtt_owed *owed = s->owed;
+    size_t                  at   = 0;
+    if (!owed || (s->conn && !s->is_handed_over) || owed->scope != OWED_LISTED ||
+        owed->removed.state != REMOVED_NONE || owed->bytes > OWED_IMAGE_BYTES_MAX ||
+        has_unlogged_flight(s))
+        return;
+    for (const struct owed_topic *t; (t = map_next(&owed->by_name, &at));) {
+        const struct image_owed topic = {t->name, t->sent, t->body_hash, t->device,
+                                         t->is_outranked};
+        IMAGE_ADD(image->owed, topic);
+    }
+}
+
+/* This broker may lack a winner that the former one had.  So all topics are doubted, which makes
+ * them wait while the client is ahead. */
+void
+mqtt_owed_install(struct mqtt_session *s, const struct session_image *image)
+{
+    if (image->owed.n == 0)
+        mqtt_owed_on_image(s, image->flags);
+    IMAGE_EACH (struct image_owed, from, image->owed) {
+        struct mqtt_owed  *owed  = begin_debt(s);
+        struct owed_topic *topic = add_topic(s, from->name);
+        owed->last_order         = s->flights.sent;
+        if (!topic) {
+            owed->scope = OWED_ALL;
+            return;
+        }
+        topic->sent         = from->sent;
+        topic->body_hash    = from->body_hash;
+        topic->device       = from->device;
+        topic->is_outranked = from->is_outranked;
+        list_push_back(&owed->doubted, &topic->link);
+    }
+}
+
+void
 mqtt_owed_end_read(struct mqtt_session *s)
 {
     if (!s->owed)

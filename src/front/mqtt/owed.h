@@ -17,14 +17,19 @@
  * Retention may remove messages before the client has read them.  Their topics are unknown, so the
  * session notes their positions, and the client gets those that are still the value of a topic.
  *
- * The topics are in memory only.  Beyond the limits, and after a move or a restart, the session
- * knows only that it owes something, and the client gets all its retained messages again. */
+ * A session takes its topics along in a move or an orderly stop.  Beyond the limits, and after a
+ * crash, it knows only that it owes something, and the client gets all its retained messages again.
+ */
 #ifndef FRONT_MQTT_OWED_H
 #define FRONT_MQTT_OWED_H
 
 #include "front/mqtt/mqtt.h"
 
-enum { OWED_SESSION_BYTES_MAX = 2 << 20, OWED_BYTES_MAX = 16 << 20 };
+enum {
+    OWED_SESSION_BYTES_MAX = 2 << 20,
+    OWED_BYTES_MAX         = 16 << 20,
+    OWED_IMAGE_BYTES_MAX   = 64 << 10
+};
 
 struct owed_topic {
     struct list link;
@@ -89,7 +94,12 @@ void mqtt_owed_forget_removed(struct mqtt_owed *owed);
 void mqtt_owed_on_repeat(struct mqtt_session *s);
 /* Returns true if an image of the session needs SESSION_OWES_WINNERS. */
 bool mqtt_owed_has_debt(const struct mqtt_session *s);
-/* Call this with the flags of each image that becomes part of the session. */
+/* Adds the owed topics to the image, if they are the whole debt and the client gets no further
+ * message here. */
+void mqtt_owed_list(const struct mqtt_session *s, struct session_image *image);
+/* Gives a new session the debt of its image.  Call this after installing the flights. */
+void mqtt_owed_install(struct mqtt_session *s, const struct session_image *image);
+/* Call this with the flags of each further image that becomes part of the session. */
 void mqtt_owed_on_image(struct mqtt_session *s, uint32_t flags);
 /* Returns a number for the client whose birth or will the message is, or 0 if it is neither. */
 uint64_t mqtt_owed_device(const struct entry *e);

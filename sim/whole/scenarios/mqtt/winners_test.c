@@ -75,6 +75,8 @@ stall_behind_losers(void)
     start_cluster(2);
     struct actor *a = connects(A, "client=cache expiry=3600 receive_maximum=1");
     subscribes(a, "filter=# qos=1");
+    expect_http(201, A, "POST /topics/undisturbed\nHearsay-Retain: 1", "once");
+    accepts(a, "payload=once");
     write_on_both_sides("");
     expect_http(201, B, "POST /topics/other", "z");
     accepts(a, "topic=t payload=");
@@ -94,7 +96,8 @@ expect_clearing_at(struct actor *a, uint32_t broker)
     receives_nothing(a, 3000);
 }
 
-/* Broken, like the next three, if the client keeps a value that the other side has cleared. */
+/* Broken, like the next ones, if the client keeps a value that the other side has cleared, or gets
+ * an undisturbed one again without a crash. */
 SCENARIO(a_clearing_is_owed_across_connections)
 {
     expect_clearing_at(stall_behind_losers(), A);
@@ -113,12 +116,21 @@ SCENARIO(a_clearing_is_owed_across_a_move)
     expect_clearing_at(stall_behind_losers(), B);
 }
 
+SCENARIO(a_clearing_is_owed_across_a_move_after_a_stop)
+{
+    struct actor *a = stall_behind_losers();
+    stop_broker(A);
+    expect_clearing_at(a, B);
+}
+
 SCENARIO(a_clearing_is_owed_after_the_death_of_the_broker)
 {
     struct actor *a = stall_behind_losers();
     world_run_for(15000);
     machine_kill(A);
-    expect_clearing_at(a, B);
+    reconnects(a, B, "present=1");
+    accepts(a, "payload=z");
+    accepts(a, "topic=t payload=");
 }
 
 /* Broken if the client keeps the loser, because B has no mark and skips the winner as delivered. */

@@ -146,7 +146,7 @@ bool
 mqtt_replica_send_last(struct mqtt_session *s)
 {
     return (s->flights.count + s->awaiting_pubrel_count > 0 || s->replica->is_sent ||
-            s->subscriptions.retained_count > 0) &&
+            s->subscriptions.retained_count > 0 || s->owed) &&
            send_replica(s);
 }
 

@@ -64,8 +64,8 @@ void mqtt_replica_on_arrival(struct mqtt_session *s);
  * answered; see packet_ids.h. */
 void mqtt_replica_on_late_takeover(struct mqtt_session *s);
 /* For a broker that stops: sends a replica if the session has unfinished handshakes with QoS 1 or
- * 2, or pending retained messages, or if the peers have an older replica.  Returns true if one was
- * sent, with the serial mqtt_replicas.serial. */
+ * 2, or pending or owed retained messages, or if the peers have an older replica.  Returns true if
+ * one was sent, with the serial mqtt_replicas.serial. */
 bool mqtt_replica_send_last(struct mqtt_session *s);
 /* Tells the peers to delete the replica of a session that ends.  It does nothing for the lent copy
  * of a session that another broker has taken over, because that broker now maintains the

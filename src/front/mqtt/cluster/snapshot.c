@@ -47,6 +47,7 @@ mqtt_snapshot(const struct mqtt_session *s)
         IMAGE_ADD(image.resend_filters, s->resend_filters->at[i]->filter);
     mqtt_dedup_list(s, &image);
     image.retained_position = find_retained_position(s);
+    mqtt_owed_list(s, &image);
     return image;
 }
 

@@ -126,9 +126,11 @@ rewind_to_other_session(struct mqtt_session *s, const struct found_record *other
     vector_fini(&seen);
 }
 
-/* Adds the subscriptions of all the client's sessions to `s`, and ends the other sessions. */
+/* Adds the subscriptions of all the client's sessions to `s`, and ends the other sessions.  With
+ * `knows_debt`, `s` has a later account of the winners that it owes than its own record has. */
 static void
-add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_set *records)
+add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_set *records,
+                  bool knows_debt)
 {
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r      = &records->row[i];
@@ -140,7 +142,8 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
         const struct found_record theirs = decode_record(r);
         s->is_forked |= (theirs.image.flags & SESSION_FORKED) != 0;
         s->has_outdated_record |= is_own;
-        mqtt_owed_on_image(s, theirs.image.flags);
+        if (!is_own || !knows_debt)
+            mqtt_owed_on_image(s, theirs.image.flags);
         if (is_own)
             continue;
         rewind_to_other_session(s, &theirs);
@@ -292,9 +295,10 @@ adopt_handover(struct conn *c, struct mqtt_session *own, const struct taken *tak
     resume_at(s, image);
     s->qos0_from_lsn = qos0_from_lsn;
     mqtt_awaited_rewind(s, taken->session);
-    if (is_sure || !advance_copy(s, record))
+    bool is_current = is_sure || !advance_copy(s, record);
+    if (is_current)
         mqtt_retained_continue_at(s, image->retained_position);
-    add_subscriptions(c, s, taken->records);
+    add_subscriptions(c, s, taken->records, is_current && image->owed.n > 0);
     mqtt_awaited_on_arrival(s);
     IMAGE_EACH (struct str, filter, image->retained_filters)
         request_retained(s, *filter);
@@ -329,7 +333,7 @@ merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct reco
         return;
     if (!own->resumes_by_vector)
         own->resumes_by_vector = server_vector_at(own->server, lsn, &own->seen, &own->seen_stamp);
-    add_subscriptions(c, own, records);
+    add_subscriptions(c, own, records, false);
     mqtt_position_pin(own);
     mqtt_save_now(own);
 }
@@ -349,7 +353,7 @@ revive_lent(struct conn *c, struct mqtt_session *own, const struct taken *taken)
         own->is_dedup_inherited = true;
         own->is_first_fork      = false;
         advance_copy(own, &record);
-        add_subscriptions(c, own, taken->records);
+        add_subscriptions(c, own, taken->records, false);
         request_owed_retained(own, &record);
         repeat_retained(own, &record);
         settle_in(own, taken);
@@ -377,7 +381,7 @@ rebuild_from_records(struct conn *c, struct str client, struct mqtt_session *own
         image->flags |= SESSION_DEDUP_INHERITED;
         mqtt_install_image(s, image);
         resume_at(s, image);
-        add_subscriptions(c, s, taken->records);
+        add_subscriptions(c, s, taken->records, false);
         request_owed_retained(s, &record);
         settle_in(s, taken);
     }

@@ -8,11 +8,10 @@
 void
 mqtt_install_image(struct mqtt_session *s, const struct session_image *image)
 {
-    s->id           = image->id;
-    s->expiry_s     = image->expiry_s;
-    s->has_no_local = image->flags & SESSION_NO_LOCAL;
-    s->is_forked    = image->flags & SESSION_FORKED;
-    mqtt_owed_on_image(s, image->flags);
+    s->id                 = image->id;
+    s->expiry_s           = image->expiry_s;
+    s->has_no_local       = image->flags & SESSION_NO_LOCAL;
+    s->is_forked          = image->flags & SESSION_FORKED;
     s->is_dedup_inherited = image->flags & SESSION_DEDUP_INHERITED;
     s->dedup_stamp        = image->dedup_stamp;
     s->flights.id_last    = image->id_last;
@@ -32,6 +31,7 @@ mqtt_install_image(struct mqtt_session *s, const struct session_image *image)
     }
     IMAGE_EACH (struct str, filter, image->resend_filters)
         mqtt_keep_resend_filter(s, *filter);
+    mqtt_owed_install(s, image);
 }
 
 struct subscriptions *

@@ -34,6 +34,7 @@ put_rest_without_filters(struct buf *out, struct session_image image)
 {
     struct str all           = STR("");
     image.resend_filters.n   = 0;
+    image.owed.n             = 0;
     image.retained_filters.p = (uint8_t *)&all;
     image.retained_filters.n = image.retained_filters.n > 0 ? sizeof all : 0;
     put_rest(out, &image);

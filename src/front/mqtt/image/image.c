@@ -25,6 +25,7 @@ image_fini(struct session_image *image)
     buf_fini(&image->resend_filters);
     buf_fini(&image->retained_filters);
     buf_fini(&image->subscriptions);
+    buf_fini(&image->owed);
 }
 
 struct mqtt_owner

@@ -113,6 +113,14 @@ struct retained_position {
     struct str filter, topic;
 };
 
+/* A topic in which the client may hold an outranked retained message (front/mqtt/owed.h). */
+struct image_owed {
+    struct str  name;
+    struct mark sent;
+    uint64_t    body_hash, device;
+    bool        is_outranked;
+};
+
 /* The members have the meanings of those in struct mqtt_session (front/mqtt/mqtt.h). */
 struct session_image {
     struct str        client;
@@ -140,6 +148,9 @@ struct session_image {
     struct buf resend_filters;   /* struct str */
     struct buf retained_filters; /* struct str; an empty filter stands for all subscriptions */
     struct buf subscriptions;    /* struct image_subscription; only a value has them inside */
+    /* struct image_owed.  If this list is not empty, SESSION_OWES_WINNERS means only these topics.
+     */
+    struct buf owed;
 };
 
 /* These three work on the lists of an image.  IMAGE_EACH declares `item` as a pointer. */

@@ -96,7 +96,7 @@ image_get_fetched(struct str *from, struct session_image *image)
 void
 image_put_retained_position(struct buf *out, const struct session_image *image)
 {
-    if (image->retained_position.filter.n == 0)
+    if (image->retained_position.filter.n == 0 && image->owed.n == 0)
         return;
     mqtt_field_put_text(out, image->retained_position.filter);
     mqtt_field_put_text(out, image->retained_position.topic);
@@ -116,11 +116,18 @@ image_put_tail(struct buf *out, const struct session_image *image)
     uint32_t count = LINEAGE_STAMPS;
     while (count > 0 && image->lineage.stamp[count - 1] == 0)
         count--;
-    if (count > 0 || image->retained_position.filter.n > 0)
+    if (count > 0 || image->retained_position.filter.n > 0 || image->owed.n > 0)
         mqtt_field_put(out, count);
     for (uint32_t i = 0; i < count; i++)
         mqtt_field_put(out, image->lineage.stamp[i]);
     image_put_retained_position(out, image);
+    IMAGE_EACH (struct image_owed, topic, image->owed) {
+        mqtt_field_put_text(out, topic->name);
+        mqtt_field_put_mark(out, topic->sent);
+        mqtt_field_put(out, topic->body_hash);
+        mqtt_field_put(out, topic->device);
+        mqtt_field_put(out, topic->is_outranked);
+    }
 }
 
 void
@@ -130,6 +137,13 @@ image_get_tail(struct str *from, struct session_image *image)
     for (uint32_t i = 0; i < count && i < LINEAGE_STAMPS; i++)
         image->lineage.stamp[i] = mqtt_field_get(from);
     image_get_retained_position(from, image);
+    for (struct image_owed topic = {0}; !topic_problem(topic.name = mqtt_field_get_text(from));) {
+        topic.sent         = mqtt_field_get_mark(from);
+        topic.body_hash    = mqtt_field_get(from);
+        topic.device       = mqtt_field_get(from);
+        topic.is_outranked = mqtt_field_get(from) != 0;
+        IMAGE_ADD(image->owed, topic);
+    }
 }
 
 void

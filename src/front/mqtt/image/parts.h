@@ -24,13 +24,13 @@ void image_get_digests(struct str *from, struct session_image *image);
 void image_put_fetched(struct buf *out, const struct session_image *image);
 void image_get_fetched(struct str *from, struct session_image *image);
 
-/* A filter and a topic.  This part comes last, and is left out if it is empty.  A release that does
- * not know it sends the subscription's retained messages from the first topic. */
+/* A filter and a topic.  This part is left out if it is empty and nothing follows.  A release that
+ * does not know it sends the subscription's retained messages from the first topic. */
 void image_put_retained_position(struct buf *out, const struct session_image *image);
 void image_get_retained_position(struct str *from, struct session_image *image);
 
-/* A count, the stamps of the lineage, and the retained position.  This part comes last, and is left
- * out if it is empty. */
+/* A count, the stamps of the lineage, the retained position, and the owed topics.  This part comes
+ * last, and is left out if it is empty. */
 void image_put_tail(struct buf *out, const struct session_image *image);
 void image_get_tail(struct str *from, struct session_image *image);
 
