@@ -54,17 +54,33 @@ is_sane(struct wall time)
     return time.ms > 0 && time.ms < WALL_MS_MAX;
 }
 
+/* Returns the lowest clock_ahead_ms, or INT64_MAX if no peer has been met. */
+static int64_t
+find_slowest_clock(const struct past *p)
+{
+    int64_t ahead_ms = INT64_MAX;
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        if (p->greeted >> slot & 1 && p->peer[slot].clock_ahead_ms < ahead_ms)
+            ahead_ms = p->peer[slot].clock_ahead_ms;
+    return ahead_ms;
+}
+
+uint64_t
+broker_peer_clock_lag_ms(const struct broker *b)
+{
+    int64_t own_ms = b->wall.ms - (int64_t)b->now.ms, slowest_ms = find_slowest_clock(&b->past);
+    return slowest_ms < own_ms ? (uint64_t)(own_ms - slowest_ms) : 0;
+}
+
 int64_t
 broker_published_by(const struct broker *b, const struct entry *e)
 {
     const struct past *p = &b->past;
     if (e->lsn > p->last_lsn || e->live != 0 || !vector_has(&p->heads, e->mark))
         return PAST_NOT;
-    int64_t announced_ms = PAST_NOT, ahead_ms = INT64_MAX;
+    int64_t announced_ms = PAST_NOT, ahead_ms = find_slowest_clock(p);
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
         const struct past_peer *peer = &p->peer[slot];
-        if (p->greeted >> slot & 1 && peer->clock_ahead_ms < ahead_ms)
-            ahead_ms = peer->clock_ahead_ms;
         if (vector_has(&peer->heads, e->mark) && (int64_t)peer->announced_at.ms < announced_ms)
             announced_ms = (int64_t)peer->announced_at.ms;
     }

@@ -74,6 +74,9 @@ struct past_view broker_past(const struct broker *b);
 /* Returns a time of the monotonic clock, in milliseconds, at which the message had already been
  * published.  It may be negative.  Returns PAST_NOT if the message is not part of the past. */
 int64_t broker_published_by(const struct broker *b, const struct entry *e);
+/* Returns how far the slowest wall clock of the peers is behind ours, or 0 if none is.  It goes by
+ * their clocks when this process met them. */
+uint64_t broker_peer_clock_lag_ms(const struct broker *b);
 
 /* Makes the next messages and points get higher stamps than this.  Call it between two steps. */
 void broker_set_stamp_floor(struct broker *b, uint64_t stamp);

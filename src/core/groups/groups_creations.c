@@ -402,11 +402,15 @@ is_unmerged(const struct group *g, const struct survey *s)
 }
 
 void
-group_note_moved_start(struct group *g)
+group_note_moved_start(struct group *g, uint64_t clock_lag_ms)
 {
     const struct survey s = survey_creations(g);
-    if (is_unmerged(g, &s) && s.first && s.first->facts.is_behind)
-        take_view(g, &s);
+    if (!is_unmerged(g, &s) || !s.first || !s.first->facts.is_behind)
+        return;
+    struct creation_facts facts = s.first->facts;
+    if (facts.since_ms == 0 && facts.not_before_ms > clock_lag_ms)
+        facts.not_before_ms -= clock_lag_ms;
+    add_own_record(g, ~g->all->writer, &facts, &g->start, s.first->filter, g);
 }
 
 void
@@ -565,6 +569,19 @@ may_be_mixed(const struct group *g, const struct creation *view)
     return false;
 }
 
+/* A view may have corrected the time of its creation; see group_note_moved_start(). */
+static void
+share_earliest_times(struct group *g)
+{
+    CREATIONS_EACH(c, g)
+    {
+        CREATIONS_EACH(other, g)
+        if (compare_creations(&other->facts, &c->facts) == 0 &&
+            other->facts.not_before_ms < c->facts.not_before_ms)
+            c->facts.not_before_ms = other->facts.not_before_ms;
+    }
+}
+
 const struct vector *
 group_begin_merge(struct group *g)
 {
@@ -573,6 +590,7 @@ group_begin_merge(struct group *g)
     CHECK(first);
     clear_merge(m);
     m->is_current = true;
+    share_earliest_times(g);
     CREATIONS_EACH(c, g)
     {
         struct vector front = {0};

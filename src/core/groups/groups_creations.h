@@ -41,8 +41,10 @@ struct group_publisher {
 bool groups_publish_creation(struct groups *gs, const struct group_definition *made, bool is_behind,
                              const struct group_publisher *to);
 
-/* Call this when the creator has published a moved start, before that definition is applied. */
-void group_note_moved_start(struct group *g);
+/* Call this when the creator has published a moved start, before that definition is applied.
+ * Only its time tells whether a peer's job is younger than the group.  So the creation counts as
+ * `clock_lag_ms` earlier, which is how far the slowest peer's clock is behind this broker's. */
+void group_note_moved_start(struct group *g, uint64_t clock_lag_ms);
 /* Call this about once a second.  It publishes this broker's view, and restores the first filters.
  * Returns true if this broker should now merge the creations. */
 bool group_review_creations(struct group *g, struct mono now, const struct group_publisher *to);

@@ -7,9 +7,11 @@
  * to that module, or its broker may write no view, the group begins a new generation here, in which
  * those jobs are open. */
 #include "base/digits.h"
+#include "core/past.h"
 #include "core/types/vector.h"
 #include "front/releases.h"
 #include "front/take.h"
+#include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
 #include "server/sections/start.h"
 
@@ -49,7 +51,7 @@ correct_start(struct server *s, struct group *g)
     bool     is_moved = definition.begins_anew || !vector_covers(seen, &start.cursor);
     enum err e        = is_moved ? dispatch_define_group(s, &definition) : ERR_OK;
     if (is_moved && e == ERR_OK && !start.has_rival)
-        group_note_moved_start(g);
+        group_note_moved_start(g, broker_peer_clock_lag_ms(server_broker(s)));
     vector_fini(&start.cursor);
     return e;
 }

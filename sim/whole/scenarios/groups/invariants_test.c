@@ -232,10 +232,12 @@ SCENARIO(a_second_creation_without_options_resets_none)
 }
 
 /* When B catches up, it moves the group's start to the end of A's log. */
-SCENARIO(a_single_creation_at_a_broker_that_is_behind_skips_no_later_job)
+static void
+check_single_creation_behind(int64_t clock_step_ms)
 {
     start_cluster(2);
     stop_broker(B);
+    machine_step_clock(A, clock_step_ms);
     post(A, "job", "old");
     net_isolate(1u << B);
     start_broker(B);
@@ -248,6 +250,16 @@ SCENARIO(a_single_creation_at_a_broker_that_is_behind_skips_no_later_job)
     meet();
     expect_text(work(A, 9), "1 3");
     expect_text(text_of("%s%s", shown(A, "removed"), shown(B, "warnings")), "0");
+}
+
+SCENARIO(a_single_creation_at_a_broker_that_is_behind_skips_no_later_job)
+{
+    check_single_creation_behind(0);
+}
+
+SCENARIO(such_a_creation_skips_no_job_of_a_broker_whose_clock_is_slow)
+{
+    check_single_creation_behind(-3600000);
 }
 
 /* Returns the request that finishes the job which a worker takes now. */
