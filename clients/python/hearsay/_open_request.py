@@ -39,7 +39,8 @@ class OpenRequest:
         try:
             probe.write(b"\n")
             with suppress(HearsayError):
-                if await probe.read_status(PROMPT_S) == 200 and not probe.answer.is_done:
+                is_open = await probe.read_status(PROMPT_S) == 200 and not probe.answer.is_done
+                if is_open and monotonic() - now <= PROMPT_S:  # a busy program finds even a late answer waiting
                     self.exchange = probe
         finally:
             if self.exchange is not probe:
