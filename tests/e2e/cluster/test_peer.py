@@ -44,7 +44,7 @@ TABLES = """
     SELECT stream, origin, head, head_chain, head_stamp, head_lsn, floor, floor_chain, floor_stamp, floor_deps, flags, waived
       FROM heads ORDER BY stream;
     SELECT id, name FROM topics ORDER BY id;  -- the rest are counts, written now and then
-    SELECT * FROM meta WHERE name NOT IN ('topics_lsn', 'standing_lsn', 'promises_lsn', 'probe') ORDER BY name;
+    SELECT * FROM meta WHERE name NOT IN ('topics_lsn', 'standing_lsn', 'promises_lsn', 'probe', 'ages') ORDER BY name;
 """
 
 
