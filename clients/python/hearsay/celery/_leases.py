@@ -68,6 +68,7 @@ class Leases:
         self._reporter.join(CLOSE_S)
         self._scope.close()
         self._keeper.bell.ring()
+        self._keeper.join(CLOSE_S)
 
     def _report_results(self) -> None:
         cluster = self._reporter.cluster

@@ -5,6 +5,7 @@ A lease would end meanwhile. So all that takes, extends or settles leases runs i
 """
 
 import _thread
+import os
 import sys
 import threading
 import time
@@ -55,21 +56,29 @@ class NativeThread:
         self.cluster = Cluster(shared.settings) if self._has_own_cluster else shared
         self.bell = Bell(find_native("allocate_lock")())
         self.has_ended = False
+        self._task_path = ""
 
     def start(self, function: Callable[[], None]) -> None:
         find_native("start_new_thread")(self._run, (function,))
 
     def _run(self, function: Callable[[], None]) -> None:
+        self._task_path = f"/proc/self/task/{_thread.get_native_id()}"
         try:
             function()
         finally:
-            self.has_ended = True
-            if self._has_own_cluster:
-                self.cluster.client.close(0)
-                sys.modules["gevent"].get_hub().destroy(destroy_loop=True)
+            try:
+                if self._has_own_cluster:
+                    self.cluster.client.close(0)
+                    sys.modules["gevent"].get_hub().destroy(destroy_loop=True)
+            finally:
+                self.has_ended = True
 
     def join(self, timeout_s: float) -> None:
-        """Polls, so that greenlets go on meanwhile."""
+        """Polls, so that greenlets go on meanwhile.
+
+        greenlet cleans up after a thread's last line of Python, and crashes if the interpreter ends just then. So this
+        waits for the kernel's word where that is available.
+        """
         deadline = time.monotonic() + timeout_s
-        while not self.has_ended and time.monotonic() < deadline:
+        while (not self.has_ended or os.path.exists(self._task_path)) and time.monotonic() < deadline:
             time.sleep(JOIN_POLL_S)
