@@ -36,6 +36,14 @@ worker_consumers: "weakref.WeakSet[Any]" = weakref.WeakSet()
 @signals.worker_ready.connect  # type: ignore[misc]
 def note_worker_consumer(sender: Any, **_: Any) -> None:
     worker_consumers.add(sender)
+    send_events_of_threads_at_once()
+
+
+def send_events_of_threads_at_once() -> None:
+    """Celery empties its buffer of events after a publish, and so drops those that the pool's threads add meanwhile."""
+    for consumer in list(worker_consumers):
+        if consumer.event_dispatcher and type(consumer.pool).__module__ == "celery.concurrency.thread":
+            consumer.event_dispatcher.buffer_group = frozenset()
 
 
 @contextmanager
@@ -180,6 +188,7 @@ class Channel(virtual.Channel):  # type: ignore[misc]
     def basic_consume(self, queue: str, no_ack: bool, callback: Any, consumer_tag: str, **_: Any) -> None:
         source: Feed | Subscription
         wake = self.connection.open_wake()
+        send_events_of_threads_at_once()  # a worker that reconnects has a new dispatcher
         with as_kombu_errors():
             if bindings := self._bindings.get(queue):
                 filters = sorted({self._queues.broadcast_filter(binding) for binding in bindings})
