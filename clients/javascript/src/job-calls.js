@@ -11,6 +11,7 @@ import {encodeForm, Message} from "./wire.js";
 const PAGE_JOBS = 200;
 const IDS_MAX = 1000;
 const CHANGE_WAIT_MS = 3000; // a broker waits this long for the others to learn of a change
+const LOOKUP_MS = 30; // a busy broker on a small machine may need this long to find one job
 
 /** @param {string} [text] */
 const decodeTime = text => (text ? new Date(text) : undefined);
@@ -113,8 +114,9 @@ export class JobCalls {
     /** @type {api.JobChange[]} */
     const changes = [];
     for (let first = 0; first < checked.length; first += IDS_MAX) {
-      const body = `id=${checked.slice(first, first + IDS_MAX).join(",")}`;
-      const {jobs} = await this.#send({path, body, waitMs: CHANGE_WAIT_MS});
+      const chosen = checked.slice(first, first + IDS_MAX);
+      const waitMs = CHANGE_WAIT_MS + LOOKUP_MS * chosen.length;
+      const {jobs} = await this.#send({path, body: `id=${chosen.join(",")}`, waitMs});
       for (const job of jobs) changes.push({id: job.id, was: job.was, changed: job.changed, newId: job.new_id});
     }
     return changes;

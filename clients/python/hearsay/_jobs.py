@@ -11,6 +11,7 @@ from ._wire import JobChange, JobInfo, Line, Message, encode_form
 
 PAGE_JOBS = 200
 CHANGE_WAIT_S = 3  # a broker waits this long for the others to learn of a change
+LOOKUP_S = 0.03  # a busy broker on a small machine may need this long to find one job
 
 
 def check_id(id: object) -> str:
@@ -88,8 +89,9 @@ async def change_jobs(brokers: Brokers, path: str, ids: str | Iterable[str]) -> 
     checked = [check_id(id) for id in ([ids] if isinstance(ids, str) else ids)]
     changes: list[JobChange] = []
     for first in range(0, len(checked), IDS_MAX):
-        form = "id=" + ",".join(checked[first : first + IDS_MAX])
-        answer = await send(brokers, Call("POST", path, form.encode(), wait_s=CHANGE_WAIT_S))
+        chosen = checked[first : first + IDS_MAX]
+        form, wait_s = "id=" + ",".join(chosen), CHANGE_WAIT_S + LOOKUP_S * len(chosen)
+        answer = await send(brokers, Call("POST", path, form.encode(), wait_s=wait_s))
         changes += [JobChange(job["id"], job["was"], job["changed"], job.get("new_id")) for job in answer["jobs"]]
     return changes
 
