@@ -89,10 +89,10 @@ def start_nginx(folder, broker, location=PLAIN, backup=None):
     return Proxy([nginx, "-p", str(folder), "-c", "nginx.conf", "-e", "stderr"], folder, port, tcp)
 
 
-def start_our_haproxy(folder, first, second):
+def start_our_haproxy(folder, first, second, check="/readyz?for=jobs"):
     """Uses the manual's configuration, which has round robin."""
     [port] = free_ports(1)
     config = copy_from_manual(r"^listen hearsay\n.*?(?=^```)", first, second).replace(":8000", f":{port}")
     with open(f"{folder}/haproxy.cfg", "w") as f:
-        f.write(config)
+        f.write(config.replace("/readyz?for=jobs", check))
     return Proxy([program("haproxy"), "-n", "400", "-db", "-f", "haproxy.cfg"], folder, port, None)

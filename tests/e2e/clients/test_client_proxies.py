@@ -80,7 +80,8 @@ def test_a_rolling_upgrade_from_0_5(cluster, connect):
     brokers = cluster.make(2, program=build(RELEASE_0_5))
     cluster.wait_linked()
     programs = [Program(c, f"direct-{c}") for c in connect(*brokers)]
-    programs += start_programs(cluster, connect, "haproxy", proxies.start_our_haproxy(cluster.folder, *brokers))
+    haproxy = proxies.start_our_haproxy(cluster.folder, *brokers, check="/readyz")
+    programs += start_programs(cluster, connect, "haproxy", haproxy)
     restart_in_turn(cluster, programs)
 
 
