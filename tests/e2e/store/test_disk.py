@@ -360,19 +360,22 @@ def test_full_twice_under_load_with_kill_9(cluster, small):
 # ---- failing ---------------------------------------------------------------
 
 
+def wait_idle(broker, seconds):
+    def is_idle():
+        syncs = broker.metric("disk_syncs_total")
+        pause(seconds)
+        return broker.metric("disk_syncs_total") == syncs
+
+    wait_for(is_idle, 30, "an idle disk")
+
+
 @pytest.fixture
 def failing(cluster):
     """Two brokers; the first has a disk that fails when told."""
     _, shim, a, b = cluster.pair_on(Shim(cluster.folder))
-
-    def is_idle():
-        syncs = a.metric("disk_syncs_total")
-        pause(1.2)
-        return a.metric("disk_syncs_total") == syncs
-
     # New members store each other and their first election, and such a commit must not be the one that fails.
     cluster.wait_coordinator(b)
-    wait_for(is_idle, 30, "an idle disk")
+    wait_idle(a, 1.2)
     return cluster, shim, a, b
 
 
@@ -445,9 +448,9 @@ def test_lines_whose_commit_fails(failing):
 def test_the_first_commit_of_a_stream_fails(failing):
     # Broken if a message that never reached a disk spreads, or leaves its stream behind.
     cluster, shim, a, b = failing
-    shim.fail("write-eio")
+    shim.fail_commit_of("doomed")
     conn = JsonSocket(a.port)
-    conn.send({"type": "publish", "topic": "x", "message": "lost", "ack": True, "ref": 7})
+    conn.send({"type": "publish", "topic": "x", "message": "doomed", "ack": True, "ref": 7})
     answer = conn.read()
     assert answer["type"] == "error" and answer["ref"] == 7 and "id" in answer, answer
     assert "outcome unknown" in answer["error"]
@@ -492,9 +495,10 @@ def test_a_disk_that_turns_read_only(failing):
     # read-only; or waits for a restart when it is writable again.
     cluster, shim, a, b = failing
     first = a.publish("x", "first", "?acks=all&timeout=20s")["id"]
+    wait_idle(a, 5.5)  # within 5 s, a commit notes what the peer has, and its failure would burn the stream
     shim.fail("read-only")
     wait_for(lambda: is_full(a), 5, "a broker that sees it")
-    wait_for(lambda: "has become read-only" in a.stderr(), 5, "the reason in the log")  # a commit may fail first
+    wait_for(lambda: "has become read-only" in a.stderr(), 5, "the reason in the log")
     assert "read-only" in post(a, "refused", "x")[1]["detail"]
     assert post(a, "refused", "x")[0] == 507
     there = b.publish("x", "there")["id"]
