@@ -12,7 +12,8 @@
  *     reading 35 degrees, rank 7, from a peer     ignored, since it is older
  *     state "on", caused by rank 7, from a peer   the alarm publishes "off", caused by rank 9
  *
- * Two readings that both bring their own time are compared by that time instead (rows.h).
+ * Two readings that both bring their own time are compared by that time instead (rows.h).  So are
+ * two written points (series.h).
  *
  * While a topic is missing (freshness.h), its state is "on" with the reason "no-data", whatever the
  * wish is.  A sensor whose clock is stuck can still change the wish, so that state also tells it.
@@ -32,6 +33,7 @@
 #include "front/render.h"
 #include "automation/alarms/freshness.h"
 #include "automation/alarms/join.h"
+#include "automation/alarms/old_points.h"
 #include "automation/expressions/expression_form.h"
 #include "automation/expressions/fields.h"
 #include "automation/health/all_clear.h"
@@ -40,6 +42,8 @@
 
 /* The own time of the reading that has caused a state. */
 #define MEASURED_HEADER "alarm-measured: "
+/* The time and the era of the written point that has caused a state, as unsigned numbers. */
+#define POINT_HEADER "alarm-point: "
 /* The wish beneath a state with the reason "no-data" is ON. */
 #define HOLDS_HEADER "alarm-holds: 1\n"
 #define NO_DATA_REASON ",\"reason\":\"no-data\""
@@ -64,6 +68,8 @@ struct details {
     char       *sentence;    /* the result of `message` for the cause, or NULL */
     int64_t     measured_ms; /* of the cause */
     struct wall on_since, state_time;
+
+    struct point_age point; /* of the cause */
 };
 
 struct alarm_row {
@@ -115,6 +121,12 @@ static struct age
 age_of_cause(const struct alarm_row *r)
 {
     return (struct age){r->cause, details_of(r).measured_ms};
+}
+
+static bool
+are_both_points(const struct alarm_row *r, struct point_age point)
+{
+    return point.rank.lamport != 0 && details_of(r).point.rank.lamport != 0;
 }
 
 /* Returns true for the subject with which the alarm reports its own blindness. */
@@ -273,6 +285,10 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
         buf_sayf(&a->headers, ALARM_CAUSE_HEADER "%s\n", cause);
     if (details_of(r).measured_ms != 0)
         buf_sayf(&a->headers, MEASURED_HEADER "%lld\n", (long long)details_of(r).measured_ms);
+    const struct point_age point = details_of(r).point;
+    if (point.rank.lamport != 0)
+        buf_sayf(&a->headers, POINT_HEADER "%llu %llu\n", (unsigned long long)point.time_ns,
+                 (unsigned long long)point.era);
     for (uint32_t i = 0; is_on && details_of(r).sentence && i < alarm->quoted_count; i++)
         buf_sayf(&a->headers, ALARM_QUOTES_HEADER "%.*s\n",
                  STR_ARG(buf_str(&a->others.at[i].topic)));
@@ -371,6 +387,7 @@ set_wish(struct alarm_row *r, enum wish wish, const struct entry *cause, struct 
     if (!r->details && age.measured_ms == 0)
         return;
     change_details(r)->measured_ms = age.measured_ms;
+    r->details->point              = (struct point_age){0};
     mem_free(r->details->sentence);
     r->details->sentence = NULL;
 }
@@ -443,6 +460,21 @@ is_cause(const struct automaton *a, const struct alarm_row *r, const struct entr
                                               headers_have_line(e->headers, STR(BYPASS_HEADER)));
 }
 
+static int
+compare_with_cause(struct automaton *a, const struct alarm_row *r, const struct entry *e,
+                   struct age age)
+{
+    if (!a->join && a->standing != STANDING_NEWEST)
+        return -1;
+    if (is_cause(a, r, e))
+        return 0;
+    if (a->join || a->silent_ms > 0)
+        return age_compare(age, age_of_cause(r));
+    if (are_both_points(r, a->point))
+        return point_age_compare(a->point, r->details->point);
+    return automaton_compare(a, e->topic, age, age_of_cause(r));
+}
+
 /* The cause of the state is judged again, because the section may have changed since.  For
  * `silent`, a late reading is a sign of life like any other.  A join compares own times itself. */
 static void
@@ -457,9 +489,7 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
     bool        has_times = a->silent_ms == 0 && !a->join;
     struct age  age       = has_times ? automaton_age(a, e) : (struct age){rank_of(e), 0};
     struct wall since     = occasion == OCCASION_OTHER_TOPIC ? a->wall : e->wall;
-    int         order     = is_cause(a, r, e) ? 0
-                            : has_times       ? automaton_compare(a, e->topic, age, age_of_cause(r))
-                                              : age_compare(age, age_of_cause(r));
+    int         order     = compare_with_cause(a, r, e, age);
     if (a->silent_ms > 0 && is_sign_of_life(alarm, e))
         note_value(a, e);
     if (order < 0 || (order == 0 && a->silent_ms > 0 && r->wish != WISH_OFF))
@@ -478,6 +508,8 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
         change_details(r)->on_since = since;
     set_wish(r, wish, e, age);
     r->hops = a->hops;
+    if (has_times && a->point.rank.lamport != 0)
+        change_details(r)->point = a->point;
     if (wish == WISH_UNTIMED && !is_sign_of_life(alarm, e))
         r->cause_time.ms = notes_get(&a->notes, note_key(alarm, e->topic));
     if (a->silent_ms == 0 && wish != WISH_OFF)
@@ -527,6 +559,17 @@ read_cause(const struct alarm_row *r, const struct entry *e, struct entry *cause
     return (struct age){rank_of(cause), (int64_t)measured_ms};
 }
 
+/* Returns a zeroed age unless a written point has caused the state. */
+static struct point_age
+read_point(const struct entry *e, struct rank cause)
+{
+    struct str words = automaton_header(e, POINT_HEADER);
+    uint64_t   time_ns, era;
+    if (!str_to_u64(str_take_until(&words, ' '), &time_ns) || !str_to_u64(words, &era))
+        return (struct point_age){0};
+    return (struct point_age){cause, (int64_t)time_ns, era};
+}
+
 /* The texts of a state have their quotes escaped, so they cannot pose as its reason. */
 static unsigned
 read_reasons(const struct entry *e)
@@ -572,9 +615,14 @@ take_state(struct automaton *a, const struct entry *e, bool is_from_log)
                          reasons & REASON_NO_DATA ? read_since(a, e) : (struct wall){0});
     if (is_newest && r->unread_count == 0)
         change_details(r)->state_time = e->wall;
-    struct age age        = read_cause(r, e, &cause);
-    int        order      = is_read_back ? -1 : age_compare(age, age_of_cause(r));
-    bool       is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
+    struct age       age   = read_cause(r, e, &cause);
+    struct point_age point = read_point(e, age.rank);
+    if (point.rank.lamport != 0 && a->condition && !is_read_back)
+        old_points_recall(a, topic, point, e->wall);
+    int  order      = is_read_back                ? -1
+                      : are_both_points(r, point) ? point_age_compare(point, r->details->point)
+                                                  : age_compare(age, age_of_cause(r));
+    bool is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
     if (is_on && !is_read_back && (is_newest || order > 0))
         change_details(r)->on_since = read_since(a, e);
     bool is_own = a->section && is_own_subject(a, topic);
@@ -582,6 +630,7 @@ take_state(struct automaton *a, const struct entry *e, bool is_from_log)
         set_wish(r, WISH_OFF, &cause, age);
     } else if (order > 0) {
         set_wish(r, is_on ? WISH_ON : WISH_OFF, &cause, age);
+        change_details(r)->point    = point;
         change_details(r)->sentence = reasons == REASON_CONDITION && (is_own || a->silent_ms == 0)
                                           ? read_sentence(e->body)
                                           : NULL;
@@ -881,6 +930,7 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     for (; a->rules.count < o.topic.count; a->rules.count++)
         a->rule[a->rules.count].from = str_of(o.topic.at[a->rules.count]);
     a->condition         = alarm->when;
+    a->ending            = alarm->until;
     a->fields_hash       = alarm->when ? alarm_fields_hash(str_of(o.when)) : 0;
     a->silent_ms         = o.silent_ms;
     alarm->for_ms        = o.for_ms;
@@ -938,6 +988,7 @@ alarm_update_notes(struct automaton *a)
             automaton_note_in_advance(a, note_key(alarm, rows_topic(&a->rows, &r->row)), ms);
     }
     freshness_update_notes(a);
+    old_points_update_notes(a);
 }
 
 const struct automaton_kind alarm_kind = {

@@ -9,6 +9,7 @@
 #include "history/decode/reading.h"
 #include "automation/alarms/freshness.h"
 #include "automation/alarms/join.h"
+#include "automation/alarms/old_points.h"
 #include "server/config/config.h"
 #include "automation/expressions/fields.h"
 
@@ -37,6 +38,7 @@ automaton_new(const struct automaton_kind *kind, struct str name, size_t bytes, 
     memcpy(a->name, name.p, name.n);
     rows_init(&a->rows, row_bytes);
     rows_init(&a->freshness, sizeof(struct freshness));
+    old_points_init(a);
     return a;
 }
 
@@ -115,6 +117,7 @@ automaton_free(struct automaton *a)
 void
 automaton_recall(struct automaton *a, const struct entry *e)
 {
+    old_points_judge(a, e, false);
     join_take_other(a, e);
     if (filters_match(a->outputs, e->topic))
         a->kind->recall(a, e, false);
@@ -123,6 +126,7 @@ automaton_recall(struct automaton *a, const struct entry *e)
 void
 automaton_take(struct automaton *a, const struct entry *e, enum occasion occasion)
 {
+    old_points_judge(a, e, true);
     join_take_other(a, e);
     if (filters_match(a->outputs, e->topic))
         a->kind->recall(a, e, true);
@@ -252,6 +256,7 @@ automaton_forget(struct automaton *a, const struct deletions *deletions)
 {
     rows_remove_if(&a->rows, forget_row, &(struct forgetting){a, deletions});
     freshness_forget(a, deletions);
+    old_points_forget(a, deletions);
     if (a->join)
         join_forget(a, deletions);
     a->has_begun &= deletions != NULL;

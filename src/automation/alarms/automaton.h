@@ -46,6 +46,9 @@ enum occasion {
     OCCASION_OTHER_TOPIC, /* a value has changed that the expressions read (join.h) */
 };
 
+/* The place of a written point in its series (old_points.h).  Other messages count as NEWEST. */
+enum standing { STANDING_NEWEST, STANDING_IN_DOUBT, STANDING_OLD };
+
 struct automaton_kind {
     const char *name;
     /* Returns NULL after it has appended the mistake to `problem`. */
@@ -91,6 +94,7 @@ struct automaton {
     struct other_fields          others;
     struct join                 *join;        /* NULL without other fields */
     struct expression           *condition;   /* borrowed: the `when` of an alarm, or NULL */
+    struct expression           *ending;      /* borrowed: its `until`, or NULL */
     uint32_t                     fields_hash; /* alarm_fields_hash() of `condition`, or 0 */
 
     /* The caller sets these. */
@@ -109,7 +113,11 @@ struct automaton {
     struct expression_result verdict; /* of `condition` for the present message */
     struct value_census      census;
 
-    struct rows  rows, freshness;
+    struct point_age point; /* of the present message, if it is a written point */
+    enum standing    standing;
+    size_t           sought_bytes; /* of the points that old_points.c keeps */
+
+    struct rows  rows, freshness, series;
     struct notes notes;
     bool         has_begun;            /* the rows have been through a whole start */
     uint8_t      hops;                 /* the sections that the present message has passed */

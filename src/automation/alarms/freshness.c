@@ -134,6 +134,8 @@ freshness_take(struct automaton *a, const struct entry *e, bool is_watched)
         f->last  = (struct note){.key = f->last.key, .fresh_lamport = e->lamport};
         list_remove(&f->row.timer);
         notes_set(&a->notes, f->last.key, 0);
+    } else if (a->standing == STANDING_OLD || (a->standing == STANDING_IN_DOUBT && was_missing)) {
+        /* An old point says nothing about the sensor's present state. */
     } else if (has_value) {
         take_value(a, f, e);
     } else if (is_watched && v->has_placeholder) {

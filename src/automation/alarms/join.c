@@ -39,6 +39,27 @@ join_new(void)
     return j;
 }
 
+/* Like automaton_compare(), except that old_points.h has already placed a written point. */
+static int
+compare_message(struct automaton *a, const struct entry *e, struct age age, struct age newest)
+{
+    if (a->point.rank.lamport != 0)
+        return a->standing == STANDING_NEWEST ? 1 : -1;
+    return automaton_compare(a, e->topic, age, newest);
+}
+
+/* Behind a network cut, another broker may have taken an old point for the newest one, and have
+ * published a state.  The present result has seen more, so it has to outrank that state. */
+static bool
+outrank_old_point(const struct automaton *a, const struct entry *e, uint64_t *lamport)
+{
+    if (a->standing != STANDING_OLD || e->lamport < *lamport || e->origin.n == 0 ||
+        str_eq(e->origin, a->origin))
+        return false;
+    *lamport = e->lamport + 1;
+    return true;
+}
+
 /* A message without the field is no news, unless it clears its topic. */
 void
 join_take_other(struct automaton *a, const struct entry *e)
@@ -52,8 +73,9 @@ join_take_other(struct automaton *a, const struct entry *e)
             continue;
         struct age age       = automaton_age(a, e);
         bool       has_value = fields_find(a->fields, e->body, buf_str(&field->path), &found);
+        has_changed |= has_value && field->has_value && outrank_old_point(a, e, &j->lamport);
         if ((!has_value && !automaton_is_clearing(e)) ||
-            automaton_compare(a, e->topic, age, j->source[i].age) <= 0)
+            compare_message(a, e, age, j->source[i].age) <= 0)
             continue;
         has_changed |= has_value != field->has_value ||
                        !str_eq(found.text, buf_str(&field->text)) ||
@@ -119,7 +141,9 @@ join_take_own(struct automaton *a, const struct entry *e, enum occasion occasion
     struct kept_row *row      = automaton_row_in(a, &j->kept, e->topic);
     bool             is_alarm = a->kind == &alarm_kind;
     struct age       age      = is_alarm ? automaton_age(a, e) : (struct age){rank_of(e), 0};
-    if (!row || automaton_compare(a, e->topic, age, row->age) < 0) {
+    if (row && row->message && outrank_old_point(a, e, &row->lamport))
+        rows_set_timer(&j->kept, &row->row, TIMER_MAIN, 0);
+    if (!row || compare_message(a, e, age, row->age) < 0) {
         if (!is_alarm) /* a late message gets its copy, too */
             a->kind->take(a, e, occasion);
         return;

@@ -6,6 +6,13 @@
 
 #define PREFIX "note "
 #define SEARCHED_PREFIX "searched "
+#define SERIES_PREFIX "series "
+
+struct series_note {
+    uint64_t      key;
+    uint32_t      fields_hash;
+    struct series series;
+};
 
 struct note *
 notes_find(const struct notes *all, uint64_t key)
@@ -47,11 +54,74 @@ notes_drop(struct notes *all, uint64_t key)
     all->has_changed = had_changed;
 }
 
+const struct series *
+notes_find_series(const struct notes *all, uint64_t key)
+{
+    const struct series_note *note = map_get(&all->series, key);
+    return note ? &note->series : NULL;
+}
+
+void
+notes_set_series(struct notes *all, uint64_t key, const struct series *series, uint32_t fields_hash)
+{
+    struct series_note *note = map_get(&all->series, key);
+    if (!note && series && all->series.count < SERIES_NOTES_MAX)
+        map_add(&all->series, key, note = mem_new(sizeof *note));
+    if (note && series) {
+        *note = (struct series_note){key, fields_hash, *series};
+    } else if (note) {
+        map_remove(&all->series, key, note);
+        mem_free(note);
+        all->has_changed = true;
+    }
+}
+
 static uint64_t
 take_number(struct str *words)
 {
     uint64_t number;
     return str_to_u64(str_take_until(words, ' '), &number) ? number : 0;
+}
+
+static void
+read_series(struct notes *all, struct str lines, uint32_t fields_hash)
+{
+    size_t at = 0;
+    for (struct series_note *note; (note = map_next(&all->series, &at));)
+        mem_free(note);
+    map_fini(&all->series);
+    map_init(&all->series);
+    for (struct str line; text_next_line(&lines, &line);) {
+        if (!str_starts(line, STR(SERIES_PREFIX)))
+            continue;
+        struct str     words = str_cut(line, strlen(SERIES_PREFIX), line.n);
+        const uint64_t key   = take_number(&words);
+        if (take_number(&words) != fields_hash)
+            continue;
+        struct series s;
+        s.newest.rank.lamport = take_number(&words);
+        s.newest.rank.stream  = take_number(&words);
+        s.newest.time_ns      = (int64_t)take_number(&words);
+        s.newest.era          = take_number(&words);
+        s.arrival.ms          = (int64_t)(take_number(&words) & INT64_MAX);
+        s.older_since.ms      = (int64_t)(take_number(&words) & INT64_MAX);
+        notes_set_series(all, key, &s, fields_hash);
+    }
+}
+
+static void
+write_series(const struct notes *all, struct buf *lines)
+{
+    size_t at = 0;
+    for (const struct series_note *note; (note = map_next(&all->series, &at));) {
+        const struct series *s = &note->series;
+        buf_sayf(lines, SERIES_PREFIX "%llu %u %llu %llu %llu %llu %lld %lld\n",
+                 (unsigned long long)note->key, note->fields_hash,
+                 (unsigned long long)s->newest.rank.lamport,
+                 (unsigned long long)s->newest.rank.stream, (unsigned long long)s->newest.time_ns,
+                 (unsigned long long)s->newest.era, (long long)s->arrival.ms,
+                 (long long)s->older_since.ms);
+    }
 }
 
 void
@@ -63,6 +133,7 @@ notes_read(struct notes *all, struct str lines, uint32_t fields_hash)
         mem_free(note);
     map_fini(&all->by_key);
     map_init(&all->by_key);
+    read_series(all, lines, fields_hash);
     uint64_t searched    = 0;
     bool     has_dropped = false;
     for (struct str line; text_next_line(&lines, &line);) {
@@ -102,6 +173,7 @@ notes_write(struct notes *all, struct buf *lines)
                      (unsigned long long)note->fields_hash);
         buf_sayf(lines, "\n");
     }
+    write_series(all, lines);
     if (all->searched != 0)
         buf_sayf(lines, SEARCHED_PREFIX "%llu\n", (unsigned long long)all->searched);
     all->has_changed = false;

@@ -3,14 +3,18 @@
  * The newest message may be a reading that came late, or may lack the field that `silent` watches.
  * So the alarm notes the time of the reading that counts.  The notes are lines "note KEY TIME" in
  * its record, which is saved before each position (task.h).  A key is a hash, so a deleted topic
- * leaves no name behind. */
+ * leaves no name behind.
+ *
+ * Lines "series KEY ..." describe the newest written points (old_points.h).  A release that does
+ * not know these lines drops them when it saves the record, and the alarm then searches the log. */
 #ifndef SERVER_AUTOMATION_NOTES_H
 #define SERVER_AUTOMATION_NOTES_H
 
+#include "automation/alarms/series.h"
 #include "base/buf.h"
 #include "base/map.h"
 
-enum { NOTES_MAX = 1000 };
+enum { NOTES_MAX = 1000, SERIES_NOTES_MAX = 500 };
 
 struct note {
     uint64_t key;
@@ -24,7 +28,7 @@ struct note {
 
 /* A zeroed struct has none. */
 struct notes {
-    struct map by_key;
+    struct map by_key, series;
     bool       has_changed; /* since notes_write() */
     uint64_t   searched;    /* the line "searched HASH" names the last complete search (search.h) */
 };
@@ -36,6 +40,11 @@ int64_t      notes_get(const struct notes *all, uint64_t key);
 bool notes_set(struct notes *all, uint64_t key, int64_t ms);
 /* Removes a note that may stay in the record until that is written for another reason. */
 void notes_drop(struct notes *all, uint64_t key);
+/* Returns NULL if there is no such note. */
+const struct series *notes_find_series(const struct notes *all, uint64_t key);
+/* NULL removes the note.  Does nothing if there are SERIES_NOTES_MAX others. */
+void notes_set_series(struct notes *all, uint64_t key, const struct series *series,
+                      uint32_t fields_hash);
 /* Replaces all notes by those among the lines, except for those about other fields.  Without lines,
  * it frees all memory. */
 void notes_read(struct notes *all, struct str lines, uint32_t fields_hash);

@@ -1,6 +1,7 @@
 #include "automation/alarms/search.h"
 
 #include "automation/alarms/freshness.h"
+#include "automation/alarms/old_points.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
 
@@ -32,20 +33,22 @@ hash_wildcards_and_fields(const struct automaton *a)
 struct search *
 search_new(struct automaton *a)
 {
-    uint64_t hash = hash_wildcards_and_fields(a);
-    size_t   at   = 0;
-    if (hash == a->notes.searched)
+    uint64_t hash         = hash_wildcards_and_fields(a);
+    size_t   at           = 0;
+    bool     seeks_points = old_points_begin_search(a);
+    bool     seeks_probes = hash != a->notes.searched && hash != 0;
+    if (hash == a->notes.searched && !seeks_points)
         return NULL;
     struct search *search = mem_new(sizeof *search);
     search->automaton     = a;
     rows_init(&search->topics, sizeof(struct sought));
-    for (const struct row *row; hash != 0 && (row = map_next(&a->rows.by_topic, &at));) {
+    for (const struct row *row; seeks_probes && (row = map_next(&a->rows.by_topic, &at));) {
         struct str topic = rows_topic(&a->rows, row);
         if (!rows_find(&a->freshness, topic) && bridge_rules_match(&a->rules, topic) &&
             !str_starts(topic, STR("$SYS/")))
             rows_obtain(&search->topics, topic);
     }
-    if (search->topics.by_topic.count > 0)
+    if (search->topics.by_topic.count > 0 || seeks_points)
         return search;
     a->notes.searched = hash;
     search_free(search);
@@ -56,6 +59,7 @@ void
 search_take(struct search *search, const struct entry *e)
 {
     struct sought *s = rows_find(&search->topics, e->topic);
+    old_points_search(search->automaton, e);
     if (!s || e->lamport < s->lamport)
         return;
     const struct expression_result verdict =
@@ -82,6 +86,7 @@ search_finish(struct search *search, const struct deletions *deletions)
         freshness_note_topic(a, e.topic, e.wall);
         has_found = true;
     }
+    old_points_end_search(a);
     a->notes.searched    = hash_wildcards_and_fields(a);
     a->notes.has_changed = true;
     return has_found;

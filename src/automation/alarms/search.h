@@ -6,7 +6,9 @@
  *
  * The log may be large.  The task therefore reads it while the alarm is already running, and the
  * notes record a complete search, so that only a change of the filters or fields causes another.
- * Old messages decide only which topics are watched: they never raise the alarm's condition. */
+ * Old messages decide only which topics are watched: they never raise the alarm's condition.
+ *
+ * The same pass over the log finds the points that old_points.h seeks. */
 #ifndef AUTOMATION_ALARMS_SEARCH_H
 #define AUTOMATION_ALARMS_SEARCH_H
 

@@ -13,6 +13,7 @@
 #include "automation/alarms/blindness.h"
 #include "automation/alarms/join.h"
 #include "automation/alarms/mutes.h"
+#include "automation/alarms/old_points.h"
 #include "automation/alarms/search.h"
 #include "automation/alarms/self_alarm.h"
 #include "server/core_access.h"
@@ -460,7 +461,7 @@ read_log(struct section_task *t, uint32_t *steps)
     if (t->reader == 0)
         return true;
     while (may_step(t, steps)) {
-        if (join_take_stale(t->automaton))
+        if (join_take_stale(t->automaton) || old_points_take_found(t->automaton))
             continue;
         if (!may_read_on(t) || (err = s->engine->pull(s, t->reader, &e)) != ERR_OK)
             break;
@@ -469,7 +470,7 @@ read_log(struct section_task *t, uint32_t *steps)
     return pause_reader(s, t->reader, err);
 }
 
-/* ---- the search for dead probes ---- */
+/* ---- the search for dead probes and newest points ---- */
 
 /* A search would miss the part of the log that has yet to arrive from the peers. */
 static void
@@ -500,7 +501,7 @@ end_search(struct section_task *t)
 static bool
 open_search_reader(struct section_task *t)
 {
-    const struct filters    *filters = t->automaton->surveyed;
+    const struct filters    *filters = t->automaton->inputs;
     const struct own_session wanted  = {.args = {.filter       = filters->at,
                                                  .filter_count = filters->count,
                                                  .from         = FROM_EARLIEST,
@@ -526,10 +527,9 @@ continue_search(struct section_task *t, uint32_t *steps)
             search_take(t->search, &e);
     if (!pause_reader(s, t->search_reader, err))
         return;
-    if (search_finish(t->search, server_deletions(s))) {
+    if (search_finish(t->search, server_deletions(s)))
         begin_recalling(t);
-        wake(t, 0);
-    }
+    wake(t, 0);
     end_search(t);
 }
 
