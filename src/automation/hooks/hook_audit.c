@@ -157,6 +157,7 @@ observe_members(struct hook_audit *a)
     if (reach != a->reach) {
         a->changed_at = server_now(a->server);
         a->healed_at  = was_apart ? MONO_NEVER : a->healed_at;
+        hook_flaps_doubt(a->owner.flaps, mono_after(a->changed_at, DOUBT_MS));
     }
     a->reach                  = reach;
     a->cover.is_member_absent = a->absence != ABSENCE_NONE;
@@ -491,6 +492,7 @@ send_correction(struct hook_audit *a, struct note *n)
     bool     is_first = n->debt.lamport != 0 && !dates_from_cut(a, n); /* the usual id will do */
     uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
     if (hook_post_shape_and_make(&post, o, states, count, is_first && count == 1 ? 0 : tag)) {
+        hook_flaps_doubt(a->owner.flaps, mono_after(server_now(a->server), o->timeout_ms));
         a->merged_count  = count - 1;
         a->sending       = state;
         a->sending.lane  = find_lane(a, n);

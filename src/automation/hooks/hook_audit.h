@@ -46,6 +46,7 @@ struct hook_audit_owner {
     const struct hook_options *const *options;
     struct failure_tally             *failures;
     struct hook_merger               *merger;
+    struct hook_flaps                *flaps;
 };
 struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
 void               hook_audit_free(struct hook_audit *a);

@@ -17,6 +17,7 @@ hook_queue_init(struct hook_queue *q)
     *q = (struct hook_queue){0};
     list_init(&q->jobs);
     hook_merge_init(&q->merger);
+    hook_flaps_init(&q->flaps);
 }
 
 void
@@ -98,6 +99,34 @@ hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *con
     return !mono_reached(now, job->held_until);
 }
 
+static bool
+is_full(const struct hook_queue *q)
+{
+    return JOB_OF(q->jobs.prev)->published.ms != 0 && q->count >= hook_queue_capacity(q);
+}
+
+/* Waiting all-clears must not keep other states out of the queue either. */
+static struct mono
+find_deferral_end(const struct hook_queue *q, const struct hook_job *job)
+{
+    return job->may_be_deferred && q->merge_room > 0 && !is_full(q)
+               ? hook_flaps_due_time(&q->flaps, &job->state)
+               : AT_ONCE;
+}
+
+bool
+hook_queue_is_deferred(const struct hook_queue *q, const struct hook_job *job, struct mono now)
+{
+    return !mono_reached(now, find_deferral_end(q, job));
+}
+
+bool
+hook_queue_defer(struct hook_queue *q, struct hook_job *job, struct mono now)
+{
+    job->may_be_deferred = job->lane != 0;
+    return hook_queue_is_deferred(q, job, now);
+}
+
 /* A full queue opens the lanes early, because the states of other alarms could not enter it.  The
  * last job has to be fetched first, so that the summary leaves out no state.  That also holds for a
  * hook's first request, since the states that have waited before a restart arrive in several turns.
@@ -110,9 +139,7 @@ find_lane_opening(const struct hook_queue *q, const struct hook_job *job)
     bool is_last_fetched = JOB_OF(q->jobs.prev)->published.ms != 0;
     if (!is_last_fetched && q->accepted_serial == 0 && q->state == ENDPOINT_UP)
         return MONO_NEVER;
-    return is_last_fetched && q->count >= hook_queue_capacity(q)
-               ? AT_ONCE
-               : hook_merge_due_time(&q->merger, job->lane);
+    return is_full(q) ? AT_ONCE : hook_merge_due_time(&q->merger, job->lane);
 }
 
 static bool
@@ -170,7 +197,9 @@ find_due_job(struct hook_queue *q, struct mono now)
         struct hook_job *job     = JOB_OF(node);
         struct mono      due     = job->is_busy ? MONO_NEVER : due_time(q, job, has_batch);
         struct mono      opening = find_lane_opening(q, job);
+        struct mono      lasted  = find_deferral_end(q, job);
         due                      = mono_reached(due, opening) ? due : opening;
+        due                      = mono_reached(due, lasted) ? due : lasted;
         due                      = mono_reached(due, job->held_until) ? due : job->held_until;
         q->wake_at               = mono_min(q->wake_at, due);
         if (!mono_reached(now, due))
@@ -208,7 +237,7 @@ hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
         struct hook_job *job = JOB_OF(node);
         if (job->is_busy || (lane != 0 && job->lane != lane) ||
             (!is_whole_lane && job->last_failure != first->last_failure) ||
-            job->batch_max != first->batch_max)
+            job->batch_max != first->batch_max || hook_queue_is_deferred(q, job, now))
             continue;
         job->is_busy  = true;
         jobs[count++] = job;

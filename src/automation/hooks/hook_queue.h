@@ -23,12 +23,13 @@
  *
  * With `merge`, a request has all states that wait in one lane (hook_merge.h).  Their summary fails
  * as one message does, and is halved only when it is to blame.  The halves do not wait for the
- * lane.
+ * lane.  The all-clear of a flapping alarm stays behind until it is due (hook_flaps.h).
  *
  * A job is one message that the hook has leased.  The queue does no I/O and reads no clock. */
 #ifndef SERVER_HOOKS_HOOK_QUEUE_H
 #define SERVER_HOOKS_HOOK_QUEUE_H
 
+#include "automation/hooks/hook_flaps.h"
 #include "automation/hooks/hook_merge.h"
 #include "server/dispatch/own_worker.h"
 
@@ -90,6 +91,7 @@ struct hook_job {
     uint64_t          lane;       /* the one in which it waits; 0: none, or not known yet */
     struct mono       held_until; /* zero unless the job has been held */
     bool              holds_another;
+    bool              may_be_deferred; /* hook_cover.h has seen the state, so it may wait */
 
     /* For hook_cache.h. */
     struct wall   published;  /* 0 until the first fetch */
@@ -108,6 +110,7 @@ struct hook_queue {
     struct mono wake_at;    /* hook_queue_pick() finds nothing before this time */
     bool        has_waited; /* until the next request, new jobs do not wait for a batch */
 
+    struct hook_flaps  flaps;
     struct hook_merger merger;
     uint32_t merge_room; /* further leases for states that wait; 0: the hook does not merge */
 
@@ -138,6 +141,12 @@ void hook_queue_release(struct hook_queue *q, struct hook_job *job);
  * open. The `count` jobs that precede it in its own request are no obstacle. */
 bool hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *const *preceding,
                      uint32_t count, struct mono now);
+
+/* Returns true if a fetched job has to be released, because it is an all-clear that is not due. */
+bool hook_queue_defer(struct hook_queue *q, struct hook_job *job, struct mono now);
+/* Returns whether that still holds. */
+bool hook_queue_is_deferred(const struct hook_queue *q, const struct hook_job *job,
+                            struct mono now);
 
 /* Picks up to `most` jobs for one further request, marks them as busy, and returns their number.
  * Returns 0 and sets `wake_at` if no request is due. */

@@ -151,9 +151,13 @@ hook_sender_report(const struct hook_sender *h, struct connector_report *report)
     report->failures        = h->failures.count;
     report->last_error      = h->failures.last;
     report->last_error_time = h->failures.last_time;
-    if (h->queue.count > 0) {
-        const struct hook_job *first = LIST_OF(h->queue.jobs.next, struct hook_job, link);
-        hook_report_waiting_message(report, first->published);
+    LIST_EACH(node, &h->queue.jobs)
+    {
+        const struct hook_job *job = LIST_OF(node, struct hook_job, link);
+        if (hook_queue_is_deferred(&h->queue, job, server_now(h->server)))
+            continue;
+        hook_report_waiting_message(report, job->published);
+        break;
     }
 }
 
@@ -208,6 +212,7 @@ accept_jobs(struct hook_sender *h, const struct request *r)
     h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
         hook_audit_on_accepted(h->audit, r->job[i]);
+        hook_flaps_on_accepted(&h->queue.flaps, &r->job[i]->state, server_now(h->server));
         finish_job(h, r->job[i]);
     }
     if (r->count > 1)
@@ -351,6 +356,8 @@ on_fetched(void *ctx, struct mark mark, const struct entry *e)
                                           : state.topic;
     if (state.topic != 0 && !is_unwanted && h->options->merges)
         state.lane = hook_merge_lane_of(e);
+    if (state.topic != 0 && h->options->merges)
+        hook_flaps_on_state(&h->queue.flaps, &state, server_now(h->server));
     if (e && !is_unwanted && caches_originals(h->options))
         shaped = *e;
     hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted, state, subject);
@@ -405,6 +412,14 @@ must_join_lane(const struct hook_sender *h, const struct request *r, const struc
             !mono_reached(server_now(h->server), hook_merge_due_time(&h->queue.merger, job->lane)));
 }
 
+static bool
+is_redundant(const struct hook_sender *h, const struct hook_job *job)
+{
+    const struct mono opening = hook_merge_due_time(&h->queue.merger, job->lane);
+    return job->lane != 0 && hook_flaps_is_redundant(&h->queue.flaps, &job->state,
+                                                     mono_since(server_now(h->server), opening));
+}
+
 /* Reduces a fetched request to at most `most` messages.  The request ends before the first message
  * that is not in the cache or does not fit, so that no later one overtakes that message. */
 static void
@@ -434,7 +449,12 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
         } else if (job->lane != 0 && hook_audit_hides(h->audit, e)) {
             hook_audit_on_accepted(h->audit, job);
             finish_job(h, job);
+        } else if (hook_queue_defer(&h->queue, job, server_now(h->server))) {
+            hook_queue_release(&h->queue, job);
+        } else if (is_redundant(h, job)) {
+            finish_job(h, job);
         } else {
+            hook_flaps_on_sending(&h->queue.flaps, &job->state);
             r->job[kept++] = job;
             bytes += hook_cache_size_of(e);
         }
@@ -519,6 +539,8 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
         duty = DUTY_GIVE_UP;
         q->has_waited |= q->count > 0; /* or else frequent stalls would put a batch off for ever */
     }
+    if (duty == DUTY_GIVE_UP)
+        hook_flaps_doubt(&q->flaps, server_now(h->server));
     if (duty == DUTY_GIVE_UP && !list_is_empty(&h->cache.fetching))
         own_worker_cancel_fetches(&h->worker);
     LIST_EACH(node, &h->fetching)
@@ -572,8 +594,8 @@ hook_sender_new(struct server *s, const char *group, const struct hook_options *
                                                 .on_deletion = on_deletion,
                                                 .ctx         = h};
     own_worker_add(s, &h->worker);
-    h->audit = hook_audit_new(
-        (struct hook_audit_owner){&h->worker, &h->options, &h->failures, &h->queue.merger});
+    h->audit = hook_audit_new((struct hook_audit_owner){&h->worker, &h->options, &h->failures,
+                                                        &h->queue.merger, &h->queue.flaps});
     hook_queue_init(&h->queue);
     hook_cache_init(&h->cache, &h->queue, &h->worker);
     list_init(&h->fetching);
@@ -595,6 +617,7 @@ hook_sender_configure(struct hook_sender *h, const struct hook_options *options)
         options->lines->topics = &h->server->config->topics;
     hook_cache_drop_all(&h->cache); /* the topic may have changed */
     hook_audit_end_backoff(h->audit);
+    hook_flaps_doubt(&h->queue.flaps, server_now(h->server)); /* the endpoint may be another one */
     hook_queue_configure(&h->queue, (uint32_t)options->parallel, hook_options_batch_size(options),
                          options->retry_ms, options->wait_ms);
 }
@@ -631,5 +654,6 @@ hook_sender_free(struct hook_sender *h)
         hook_queue_remove(&h->queue, LIST_OF(node, struct hook_job, link));
     }
     hook_merge_fini(&h->queue.merger);
+    hook_flaps_fini(&h->queue.flaps);
     mem_free(h);
 }

@@ -38,8 +38,8 @@ void hook_sender_turn(struct hook_sender *h, enum hook_duty duty);
 void hook_sender_on_batch(struct hook_sender *h, const struct batch *batch);
 
 /* Fills in the state of the endpoint, the last error, and `sent`, `dead` and `failures`.  It also
- * reports the age of its first message, which the group may have forgotten in a restart, and sets
- * `backlog` to the number of messages that it holds. */
+ * reports the age of its first message that is not deferred, which the group may have forgotten in
+ * a restart, and sets `backlog` to the number of messages that it holds. */
 void hook_sender_report(const struct hook_sender *h, struct connector_report *report);
 /* Raises `oldest_ms` to the age of a message, unless its time is 0. */
 void hook_report_waiting_message(struct connector_report *report, struct wall published);

@@ -6,6 +6,7 @@
 #include "io/http_client.h"
 #include "server/dispatch/dispatch.h"
 #include "automation/hooks/hook_queue.h"
+#include "automation/hooks/hook_flaps.h"
 #include "automation/hooks/hook_sender.h"
 #include "automation/hooks/hook_tester.h"
 #include "server/sections/reconciler.h"
@@ -332,7 +333,11 @@ report_hook(void *ctx, struct connector_report *report)
             report->backlog = group_status(g)->backlog;
         if (!group_status(g)->known && report->state == CONNECTOR_UP)
             report->state = CONNECTOR_STARTING;
-        hook_report_waiting_message(report, (struct wall){group_status(g)->oldest_ms});
+        /* An all-clear that waits on purpose is no lag, and only the sender can tell. */
+        const struct wall oldest = {group_status(g)->oldest_ms};
+        if (!h->options->merges || (runner_is_here(h->runner) && h->duty != DUTY_SEND) ||
+            server_wall(h->server).ms - oldest.ms > HOOK_FLAPS_WAIT_MS_MAX)
+            hook_report_waiting_message(report, oldest);
     }
     if (!runner_is_here(h->runner)) {
         bool is_elsewhere =
