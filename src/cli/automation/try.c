@@ -85,14 +85,20 @@ read_text(const struct view *message, const char *key, uint8_t **room)
 static struct str
 read_headers(const struct view *message, uint8_t **room)
 {
+    static const char *const own_times[] = {"measured", "time-ns"};
+
     const uint8_t *first = *room;
     struct view    meta;
     if (view_get(message, "retain"))
         str_copy(room, STR(RETAIN_HEADER));
-    if (view_get(message, "meta") && view_open(&meta, view_get(message, "meta")->raw) &&
-        view_get(&meta, "measured")) {
-        str_copy(room, STR("meta-measured: "));
-        str_copy(room, view_get(&meta, "measured")->raw);
+    bool has_meta = view_get(message, "meta") && view_open(&meta, view_get(message, "meta")->raw);
+    for (size_t i = 0; has_meta && i < sizeof own_times / sizeof *own_times; i++) {
+        if (!view_get(&meta, own_times[i]))
+            continue;
+        str_copy(room, STR("meta-"));
+        str_copy(room, str_of(own_times[i]));
+        str_copy(room, STR(": "));
+        str_copy(room, view_get(&meta, own_times[i])->raw);
         str_copy(room, STR("\n"));
     }
     return (struct str){first, (size_t)(*room - first)};

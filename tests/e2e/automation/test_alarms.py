@@ -153,6 +153,16 @@ def test_a_failing_expression_is_counted_and_logged_once(cluster):
     assert broker.stderr().count("republish r: ") == 1
 
 
+def test_an_old_point_changes_neither_an_alarm_nor_its_trial(cluster):
+    broker = start(cluster, WARM[0], "topic = $influx/#", WARM[2])
+    lines = "attic t=35 1700000002\nattic t=20 1700000001\ncellar t=35 1700000000"
+    assert broker.http("POST", "/write?db=home&precision=s", lines).status == 204
+    wait_for(lambda: "$influx/home/autogen/cellar" in listed(broker), what="the last point's alarm")
+    wait_for(lambda: states(broker) == ["on", "on"], what="both states")
+    trial = broker.cli("try", "--config", f"{broker.port}.conf", "--json", "warm").stdout
+    assert [json.loads(json.loads(line)["body"])["state"] for line in trial.splitlines()] == ["on", "on"]
+
+
 def test_try_prints_what_sections_would_have_sent(broker):
     for degrees in 20, 31, 32, 20:
         broker.publish("room/1", json.dumps({"t": degrees}))
