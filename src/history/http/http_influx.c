@@ -465,6 +465,7 @@ begin_query(struct conn *c, struct http_conn *h, const struct http_request *http
     request->keeps_texts = server_keeps_texts(conn_server(c));
     request->warning     = server_history_warning(conn_server(c));
     request->databases   = databases_list(c, &h->text);
+    request->renames     = server_renames(conn_server(c));
     request->is_get      = http->method != METHOD_POST;
     request->may_read    = may_read_some(c);
     request->may_write_unread =

@@ -29,7 +29,10 @@ static const struct api_answer write_answers[] = {
 };
 
 static const struct api_answer influx_answers[] = {
-    ANSWER("200", "a result or an error for each statement", {JSON, "InfluxResults"}),
+    ANSWER("200",
+           "a result or an error for each statement; a deletion without a time gets an error if "
+           "another series has inherited its points by a rename",
+           {JSON, "InfluxResults"}),
     ANSWER("4XX", "the request is refused, or its query cannot be parsed", {JSON, "Problem"}),
     ANSWER("5XX", "the broker cannot answer now", {JSON, "Problem"}),
     {0},

@@ -5,21 +5,32 @@
  * go by the points' own times.  Removals are limited in number, so the statement first reads its
  * range, and makes one only for a field that has readings there.
  *
+ * The deleted points may also be the past of an heir (history/series/heirs.h) that the statement
+ * does not choose.  Then a statement with a time warns, and one without a time is refused, because
+ * its author probably only wants to tidy up an old name.  A rename outlasts the points that it has
+ * passed on, so a read of the old names finds out whether any are left.  Only an administrator gets
+ * this far, who may read the names of all heirs.
+ *
  * Each name in r->list has a struct target. */
 #include "history/influx/run.h"
 
 #include "base/blob.h"
 #include "front/deletions.h"
 #include "front/render.h"
+#include "history/series/feed.h"
+#include "history/series/heirs.h"
 
-enum { CHANGES_MAX = 4096 }; /* of a statement, which one commit stores */
+enum {
+    CHANGES_MAX    = 4096,                       /* of a statement, which one commit stores */
+    HEIR_BYTES_MAX = INFLUX_PROBLEM_BYTES - 100, /* of a name that fits into a warning */
+};
 
 struct target {
     struct span times; /* of the removal */
     struct span found; /* the milliseconds of the readings that have to go */
 };
 
-bool
+static bool
 changes_have_times(const struct influx_run *r)
 {
     return r->own_ns.from > -INT64_MAX || r->own_ns.until < INT64_MAX;
@@ -70,7 +81,189 @@ changes_check_condition(struct influx_run *r, const struct influx_node *n, bool 
     }
 }
 
+/* ---- whole topics ---- */
+
+static void
+write_measurement_filter(struct str database, struct str measurement, struct buf *filter)
+{
+    buf_reset(filter);
+    render(filter, STR(INFLUX_TOPIC_PREFIX));
+    influx_topic_add_name(filter, database);
+    render(filter, STR("/+/"));
+    influx_topic_add_name(filter, measurement);
+    render(filter, STR("/#"));
+}
+
+/* One filter stands for a whole measurement, unless that filter would be too long. */
+static void
+list_topics(struct influx_run *r)
+{
+    struct buf filter = {0};
+    for (uint32_t i = 0; i < r->series[INPUT_WRITTEN].count && !influx_has_failed(r); i++) {
+        const struct influx_series *s = r->series[INPUT_WRITTEN].at[i]->data;
+        if (!s->is_chosen)
+            continue;
+        write_measurement_filter(s->database, s->measurement, &filter);
+        add_target(r, r->condition || filter.n > TOPIC_BYTES_MAX ? s->name : buf_str(&filter),
+                   STR(""));
+    }
+    buf_fini(&filter);
+}
+
+/* Returns the listed filter that deletes the topic, or an empty text. */
+static struct str
+find_filter(const struct influx_run *r, struct str topic)
+{
+    const struct influx_name *name   = names_find(&r->list, topic, STR(""));
+    struct buf                filter = {0};
+    uint8_t                   room[TOPIC_BYTES_MAX];
+    struct influx_key         key;
+    if (!name && influx_topic_parse(topic, room, &key)) {
+        write_measurement_filter(key.database, key.measurement, &filter);
+        name = names_find(&r->list, buf_str(&filter), STR(""));
+    }
+    buf_fini(&filter);
+    return name ? name->owner : STR("");
+}
+
+/* ---- heirs ---- */
+
+struct heir_search {
+    const struct influx_run *run;
+    struct series_name       heir; /* its topic is empty until one is found */
+};
+
+static void
+note_heir(void *ctx, struct series_name heir)
+{
+    struct heir_search         *search = ctx;
+    const struct influx_series *s      = sources_find_written(search->run, heir.topic);
+    if (changes_have_times(search->run) ? !s || !s->is_chosen
+                                        : find_filter(search->run, heir.topic).n == 0)
+        search->heir = heir;
+}
+
+/* Returns the newest heir that the statement does not choose.  Its topic is empty without one. */
+static struct series_name
+find_heir(const struct influx_run *r, struct series_name name, struct span times)
+{
+    struct heir_search search = {.run = r};
+    heirs_visit(r->query->request.renames, (struct series_part){name, times}, note_heir, &search);
+    return search.heir;
+}
+
+/* A command that is cut short could delete other topics, so a long one is left to the user. */
+static void
+refuse_for_heir(struct influx_run *r, struct series_name heir, struct str filter)
+{
+    struct buf text = {0};
+    buf_sayf(&text, "nothing was deleted, because ");
+    series_name_write(heir, &text);
+    buf_sayf(&text,
+             " has inherited these points by a rename, and would lose its past. To delete them "
+             "anyway%s, run: hearsay delete --topic '",
+             r->list.count > 1 ? " before you repeat the statement" : "");
+    for (size_t i = 0; i < filter.n; i++)
+        buf_sayf(&text, "%c%s", filter.p[i], filter.p[i] == '\'' ? "\\''" : "");
+    buf_sayf(&text, "'");
+    if (text.n < INFLUX_PROBLEM_BYTES)
+        influx_fail(r, "%.*s", STR_ARG(buf_str(&text)));
+    else
+        influx_fail(r, "nothing was deleted, because a series that 'hearsay rename --list' shows "
+                       "has inherited these points, and would lose its past. To delete them "
+                       "anyway, use 'hearsay delete --topic'");
+    buf_fini(&text);
+}
+
+/* Refuses a deletion of whole topics if an heir has this reading. */
+static void
+protect_reading(struct influx_run *r, const struct feed *feed, uint32_t field, int64_t ms)
+{
+    /* The feed has followed the renames up to leg.to, and only it knows how a field was stored. */
+    const bool               keeps_name = feed_find_field(feed, r->field[field]) == field;
+    const struct series_name name = {keeps_name ? feed->leg.from : feed->leg.to, r->field[field]};
+    const struct series_name heir = find_heir(r, name, span_around(ms, 1));
+    if (heir.topic.n > 0 && find_filter(r, feed->leg.from).n > 0)
+        refuse_for_heir(r, heir, find_filter(r, feed->leg.from));
+    r->fold.is_stopped |= influx_has_failed(r);
+}
+
+static void
+protect_sample(void *run, const struct feed *feed, const struct sample *s,
+               const struct reading *const *readings)
+{
+    struct influx_run *r = run;
+    for (uint32_t i = 0; i < r->field_count; i++)
+        if (readings[i])
+            protect_reading(r, feed, i, s->ms);
+}
+
+static void
+protect_sum(void *run, const struct feed *feed, const struct series_sum *sum)
+{
+    protect_reading(run, feed, sum->field, sum->times.from);
+}
+
+static void
+keep_list(void *run)
+{
+    (void)run;
+}
+
+/* Leaves only the series chosen whose renames lead out of the list, and returns true if there are
+ * any.  If the read could not show that they have no points, the statement is refused at once. */
+static bool
+choose_old_names(struct influx_run *r)
+{
+    const bool is_blind = r->query->request.warning || r->fields.count > r->capacity;
+    bool       has_any  = false;
+    for (uint32_t i = 0; i < r->series[INPUT_WRITTEN].count; i++) {
+        struct influx_series *s = r->series[INPUT_WRITTEN].at[i]->data;
+        if (!s->is_chosen)
+            continue;
+        const struct series_name heir =
+            find_heir(r, (struct series_name){.topic = s->name}, SPAN_ALL);
+        s->is_chosen = heir.topic.n > 0;
+        has_any |= s->is_chosen;
+        if (s->is_chosen && is_blind)
+            refuse_for_heir(r, heir, find_filter(r, s->name));
+    }
+    return has_any;
+}
+
+static void
+warn_of_heir(struct influx_run *r, const struct feed *feed, uint32_t field, int64_t ms)
+{
+    if (r->query->shared->warning[WARNING_HEIRS][0] != '\0')
+        return;
+    const struct series_name heir =
+        find_heir(r, (struct series_name){feed->leg.to, r->field[field]}, span_around(ms, 1));
+    if (heir.topic.n == 0)
+        return;
+    struct buf name = {0};
+    series_name_write(heir, &name);
+    const struct str shown =
+        name.n <= HEIR_BYTES_MAX ? buf_str(&name) : influx_shorten(buf_str(&name));
+    influx_warn(r, WARNING_HEIRS,
+                "the series that have inherited these points by a rename lose them, too, such as "
+                "%.*s",
+                STR_ARG(shown));
+    buf_fini(&name);
+}
+
 /* ---- the read ---- */
+
+bool
+changes_plan_read(struct influx_run *r)
+{
+    if (changes_have_times(r))
+        return r->statement->kind == STATEMENT_DELETE && r->own_ns.from <= r->own_ns.until;
+    if (r->query->request.database.n == 0 || r->query->shared->is_partial ||
+        r->names[INPUT_MQTT].count > 0)
+        return false; /* changes_list() refuses these */
+    list_topics(r);
+    return choose_old_names(r) && !influx_has_failed(r);
+}
 
 /* A removal has whole milliseconds, so it leaves out one at its edge if a point there must stay. */
 static void
@@ -89,6 +282,8 @@ on_sample(void *run, const struct feed *feed, const struct sample *s,
             t->times.until = s->ms;
         else
             t->found = span_hull(t->found, span_around(s->ms, 1));
+        if (ns >= r->own_ns.from && ns <= r->own_ns.until)
+            warn_of_heir(r, feed, i, s->ms);
     }
 }
 
@@ -102,6 +297,8 @@ on_sum(void *run, const struct feed *feed, const struct series_sum *sum)
         t->times.from = time_max(t->times.from, sum->times.until);
     else
         t->found = span_hull(t->found, span_around(sum->times.from, 1));
+    if (span_has(t->found, sum->times.from))
+        warn_of_heir(r, feed, sum->field, sum->times.from);
     if (!span_includes(t->times, sum->times))
         influx_warn(r, WARNING_ROWS,
                     "some single readings of this range are gone, so a row of 5 minutes or of an "
@@ -127,33 +324,12 @@ changes_ask_for_readings(struct influx_run *r, struct series_query *q)
     q->range          = find_touched_ms(r);
     q->need           = NEEDS_MESSAGES;
     q->single_kinds   = KIND_LONG | KIND_TEXT | KIND_END;
-    r->fold.on_sample = on_sample;
-    r->fold.on_sum    = on_sum;
-    r->fold.on_clear  = on_clear;
+    r->fold.on_sample = changes_have_times(r) ? on_sample : protect_sample;
+    r->fold.on_sum    = changes_have_times(r) ? on_sum : protect_sum;
+    r->fold.on_clear  = changes_have_times(r) ? on_clear : keep_list;
 }
 
 /* ---- the list ---- */
-
-/* One filter stands for a whole measurement, unless that filter would be too long. */
-static void
-list_topics(struct influx_run *r)
-{
-    struct buf filter = {0};
-    for (uint32_t i = 0; i < r->series[INPUT_WRITTEN].count && !influx_has_failed(r); i++) {
-        const struct influx_series *s = r->series[INPUT_WRITTEN].at[i]->data;
-        if (!s->is_chosen)
-            continue;
-        buf_reset(&filter);
-        render(&filter, STR(INFLUX_TOPIC_PREFIX));
-        influx_topic_add_name(&filter, s->database);
-        render(&filter, STR("/+/"));
-        influx_topic_add_name(&filter, s->measurement);
-        render(&filter, STR("/#"));
-        add_target(r, r->condition || filter.n > TOPIC_BYTES_MAX ? s->name : buf_str(&filter),
-                   STR(""));
-    }
-    buf_fini(&filter);
-}
 
 static struct delete_targets *
 make_targets(struct influx_run *r)
@@ -197,8 +373,6 @@ changes_list(struct influx_run *r)
     else if (r->names[INPUT_MQTT].count > 0)
         influx_fail(r, "InfluxQL deletes only written points: for MQTT topics, use 'hearsay "
                        "delete', with --readings for a range of time");
-    else if (!changes_have_times(r))
-        list_topics(r);
     r->change.kind    = changes_have_times(r) ? CHANGE_READINGS : CHANGE_TOPICS;
     r->change.targets = make_targets(r);
     if (r->query->request.is_get)

@@ -379,8 +379,7 @@ fetch_advance(struct influx_run *r)
         break;
     case STAGE_PLAN:
         continue_plan(r);
-        if (r->statement->kind == STATEMENT_DELETE && changes_have_times(r) &&
-            r->own_ns.from <= r->own_ns.until)
+        if (influx_is_deletion(r->statement) && changes_plan_read(r))
             return begin_read(r, STAGE_READ, INPUT_WRITTEN);
         break;
     case STAGE_START:

@@ -269,6 +269,8 @@ influx_query_new(const struct influx_request *request)
     influx_query_set_databases(q, request->databases);
     if (request->rules)
         blob_keep(request->rules);
+    if (request->renames)
+        blob_keep(request->renames);
     blob_keep(request->topic_rules);
     return q;
 }
@@ -283,6 +285,7 @@ influx_query_free(struct influx_query *q)
     mem_free(q->script);
     blob_drop(q->request.rules);
     blob_drop(q->request.topic_rules);
+    blob_drop(q->request.renames);
     buf_fini(&q->out);
     buf_fini(&q->databases);
     mem_free(q);

@@ -21,6 +21,7 @@
 
 struct influx_query;
 struct reading_rules;
+struct renames;
 
 struct influx_request {
     struct str            text, parameters, database;
@@ -35,6 +36,7 @@ struct influx_request {
     bool                  may_read;         /* the client may read some topic */
     bool                  may_write_unread; /* it may write points, and may not read all */
     bool                  is_get;
+    struct renames       *renames; /* may be NULL */
     const char           *warning; /* a static sentence for each statement that reads, or NULL */
 };
 
@@ -56,7 +58,7 @@ struct influx_needs {
     bool sets_default, deletes;
 };
 
-/* Copies the texts, and takes its own reference to the rules. */
+/* Copies the texts, and takes its own references to the rules and the renames. */
 struct influx_query *influx_query_new(const struct influx_request *request);
 void                 influx_query_free(struct influx_query *q);
 

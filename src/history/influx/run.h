@@ -404,6 +404,7 @@ enum influx_warning {
     WARNING_ROWS,
     WARNING_POLICY,
     WARNING_DURATION,
+    WARNING_HEIRS,
     WARNING_CAST,
     WARNING_DATABASE,
     WARNING_COUNTER,
@@ -725,8 +726,9 @@ struct influx_group *table_group_at(const struct influx_run *r, uint32_t index);
 /* Fails a deletion with a condition that it cannot have.  Call it before condition_plan(), and
  * again before condition_resolve(), when the fields are known. */
 void changes_check_condition(struct influx_run *r, const struct influx_node *n, bool is_below_or);
-bool changes_have_times(const struct influx_run *r);
-/* Completes the query and r->fold for the read of a deletion with times. */
+/* Call it for a deletion that has its plan.  Returns true if it has to read the written series. */
+bool changes_plan_read(struct influx_run *r);
+/* Completes the query and r->fold for that read. */
 void changes_ask_for_readings(struct influx_run *r, struct series_query *q);
 /* Moves on from STAGE_WRITE to STAGE_CHANGE, or beyond it if nothing matches. */
 void changes_list(struct influx_run *r);

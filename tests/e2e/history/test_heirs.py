@@ -1,0 +1,105 @@
+"""Broken if a command takes history along, leaves it behind, or changes its unit, and does not say so."""
+
+import os
+import shlex
+import subprocess
+import urllib.parse
+from typing import Any
+
+import pytest
+
+from support import rights
+from support.charts import DAY, HOUR, drop_single_readings, import_text, iso, midnight, points, settle
+from support.cluster import BIN, Broker, Cluster, clean_env, hearsay
+from support.exports import apart
+from support.line_protocol import select, start, write
+
+START = midnight(9)
+CUTOFF = START + 3 * DAY
+HOME = "$influx/home/autogen/"
+
+
+@pytest.fixture
+def broker(cluster: Cluster) -> Broker:
+    return start(cluster, "--statistics", "10y")
+
+
+def run(broker: Broker, *words: str) -> str:
+    """Returns the command's standard error."""
+    done = broker.cli(*words)
+    assert done.returncode == 0, done.stderr
+    return done.stderr
+
+
+def rename(broker: Broker, old: str, new: str, *options: str, at: int = CUTOFF) -> str:
+    return run(broker, "rename", old, new, "--at", iso(at), *options)
+
+
+def ask(broker: Broker, text: str) -> Any:
+    return broker.http("POST", "/query?" + urllib.parse.urlencode({"q": text, "db": "home"})).json()["results"][0]
+
+
+def count(broker: Broker, source: str) -> int:
+    return sum(row[1] for row in select(broker, f"SELECT count(v) FROM {source}"))
+
+
+def write_old_and_new(broker: Broker, old: str = "kWh,id=a", new: str = "Wh,id=a") -> None:
+    write(broker, f"{old} v=1 {START}\n{old} v=2 {START + HOUR}\n{new} v=3 {CUTOFF}")
+    rename(broker, HOME + old.replace(",", "/"), HOME + new.replace(",", "/"))
+
+
+# ---- InfluxQL ----
+
+
+def test_a_drop_that_would_erase_an_inherited_past_is_refused(broker: Broker) -> None:
+    # Broken if an heir loses its past, if the named command does not work, or if the refusal outlasts that past.
+    write_old_and_new(broker)
+    write(broker, f"kWh,id=other v=1 {START}")
+    for text in "DROP SERIES FROM kWh WHERE id = 'a'", "DELETE FROM /^kWh/", "DROP MEASUREMENT kWh":
+        error = ask(broker, text)["error"]
+        assert HOME + "Wh/id=a" in error and (count(broker, "Wh"), count(broker, "kWh")) == (3, 3)
+    assert ask(broker, "DROP SERIES FROM kWh WHERE id = 'other'") == {"statement_id": 0}
+    assert HOME + "Wh/id=a" in run(broker, *shlex.split(error.split("run: hearsay ")[1]))
+    write(broker, f"kWh,id=a v=4 {CUTOFF}")
+    assert ask(broker, "DROP MEASUREMENT kWh") == {"statement_id": 0}
+    assert (count(broker, "Wh"), count(broker, "kWh")) == (1, 0)
+
+
+def test_only_an_heir_outside_the_statement_prevents_a_drop(broker: Broker) -> None:
+    # Broken if a chain or a field's rename hides an heir, or if a series cannot be dropped together with its heir.
+    write_old_and_new(broker, "m,id=a", "m,id=b")
+    assert HOME + "m/id=b" in ask(broker, "DROP SERIES FROM m WHERE id = 'a'")["error"]
+    rename(broker, HOME + "m/id=b#v", "cellar#v", at=START + 1)
+    assert "cellar#v" in ask(broker, "DROP MEASUREMENT m")["error"]
+    run(broker, "rename", "--undo", HOME + "m/id=b#v")
+    rename(broker, HOME + "m/id=b#absent", "cellar#v")
+    rename(broker, HOME + "m/id=b", HOME + "m/id=b", "--factor", "10")
+    assert ask(broker, "DROP MEASUREMENT m") == {"statement_id": 0} and count(broker, "m") == 0
+
+
+@pytest.mark.parametrize("kept", ["readings", "rows", "log"])
+def test_a_deletion_with_a_time_warns_of_an_heir(cluster: Cluster, kept: str) -> None:
+    broker = cluster.make(1)[0] if kept == "log" else start(cluster, "--statistics", "10y")
+    write_old_and_new(broker)
+    write(broker, f"kWh,id=a v=4 {CUTOFF}")
+    if kept == "rows":
+        settle(broker)
+        drop_single_readings(broker)
+    assert "error" in ask(broker, "DROP MEASUREMENT kWh")
+    assert "rename" not in str(ask(broker, f"DELETE FROM kWh WHERE time >= {CUTOFF}s"))
+    assert HOME + "Wh/id=a" in str(ask(broker, f"DELETE FROM kWh WHERE time < {START + HOUR}s")["messages"])
+    assert count(broker, "Wh") == 2
+    assert "rename" not in str(ask(broker, f"DELETE FROM Wh, kWh WHERE time < {CUTOFF}s"))
+    assert count(broker, "Wh") == 1
+
+
+@pytest.mark.ci
+def test_only_an_administrator_learns_the_name_of_an_heir(cluster: Cluster) -> None:
+    broker = rights.start_closed(cluster, "--statistics", "10y")
+    rights.ask(broker, "POST", "/write?db=home&precision=s", f"kWh v=1 {START}")
+    rights.ask(broker, "POST", f"/renames?from={HOME}kWh&to=secret")
+    login = rights.add_user(broker, "owner", publish=["$influx/#"], subscribe=["$influx/#"])
+    for method, path in ("POST", "/query?db=home&q=DROP+MEASUREMENT+kWh"), ("GET", "/renames"):
+        answer = broker.http(method, path, None, rights.authorization(login))
+        assert answer.status == 403 and b"secret" not in answer.body
+        assert b"secret" in rights.ask(broker, method, path).body
