@@ -58,6 +58,7 @@ static const char *const reading_options[] = {"readings", "field", "since", "unt
 
 struct request {
     struct buf          path, ids; /* zero-terminated */
+    struct buf          heirs;     /* the remarks on them that have yet to be printed */
     char                since[WALL_TEXT_BYTES], before[WALL_TEXT_BYTES];
     struct hearsay_pair param[PARAMS_MAX];
     size_t              param_count;
@@ -298,6 +299,42 @@ warn_of_retained(const struct request *r, const struct view *answer, bool is_don
                     : "To tell them, first run 'hearsay delete --retained --topic FILTER'");
 }
 
+/* Notes the series that have inherited the readings by a rename.  `preview` is the answer to a dry
+ * run, and is invalid afterwards.  If it is NULL, a dry run is made only if it may find an heir. */
+static void
+find_heirs(struct hearsay *h, const struct options *o, struct request *r,
+           const struct view *preview)
+{
+    const struct layer_readings *layer = program_commands.readings;
+    const char                  *field = options_text(o, "field") ? options_text(o, "field") : "";
+    struct view                  answer;
+    const char                  *body;
+    size_t                       bytes;
+
+    const struct layer_deletion d = {.filter  = r->ids.n > 0 ? NULL : options_text(o, "topic"),
+                                     .field   = r->is_readings ? field : NULL,
+                                     .preview = preview ? preview : &answer,
+                                     .is_messages_only = r->is_messages_only,
+                                     .is_dry_run       = options_flag(o, "dry-run")};
+    if (!layer || r->is_retained)
+        return;
+    r->param[r->param_count] = (struct hearsay_pair){"dry-run", "1"};
+    if (preview || (layer->may_have_heirs(h, d.filter) &&
+                    hearsay_delete(h, (const char *)r->path.p, r->param, r->param_count + 1, &body,
+                                   &bytes) == HEARSAY_OK &&
+                    view_open(&answer, str_of(body))))
+        layer->describe_heirs(h, &d, &r->heirs);
+}
+
+static void
+print_heirs(struct request *r)
+{
+    fflush(stdout);
+    if (r->heirs.n > 0)
+        fprintf(stderr, "%.*s", STR_ARG(buf_str(&r->heirs)));
+    buf_reset(&r->heirs);
+}
+
 static bool
 is_confirmed(void)
 {
@@ -332,14 +369,19 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
             print_count(to, details, r, &answer,
                         r->is_retained ? "would be cleared" : "would be deleted");
         warn_of_retained(r, &answer, false);
+        find_heirs(h, o, r, &answer);
+        print_heirs(r);
         if (is_dry_run)
             return cli_finish(NAME);
         if (asks && !is_confirmed())
             return EXIT_ERROR;
+    } else {
+        find_heirs(h, o, r, NULL);
     }
     code = send_request(h, r, false, &answer);
     if (code >= 0)
         return code;
+    print_heirs(r);
     warn_of_retained(r, &answer, true);
     if (view_get(&answer, "behind"))
         fprintf(stderr,
@@ -374,5 +416,6 @@ cli_delete(int argc, char **argv)
     hearsay_close(h);
     buf_fini(&r.path);
     buf_fini(&r.ids);
+    buf_fini(&r.heirs);
     return code;
 }

@@ -12,6 +12,7 @@
 
 #define CLI_LACKS_IT ", which this program lacks: use the full program"
 
+struct buf;
 struct sink;
 struct view;
 
@@ -19,6 +20,14 @@ struct view;
 struct layer_command {
     const char *name;
     int (*run)(int argc, char **argv);
+};
+
+/* What `hearsay delete` is about to delete. */
+struct layer_deletion {
+    const char        *filter;  /* NULL for a deletion by ids */
+    const char        *field;   /* NULL unless only readings are removed */
+    const struct view *preview; /* the answer to its dry run */
+    bool               is_messages_only, is_dry_run;
 };
 
 /* The parts of import, export and delete that concern readings.  The layer's headers have the
@@ -30,6 +39,8 @@ struct layer_readings {
                         const struct hearsay_range *range, struct sink *to);
     bool (*preview_series)(FILE *to, const struct view *answer);
     void (*preview_readings)(FILE *to, FILE *details, const struct view *answer, const char *verb);
+    bool (*may_have_heirs)(struct hearsay *h, const char *filter);
+    void (*describe_heirs)(struct hearsay *h, const struct layer_deletion *d, struct buf *out);
 };
 
 struct command_parts {

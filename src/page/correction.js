@@ -4,6 +4,7 @@
 import {askJson, events, inPath, rights} from "./broker.js";
 import {nameOf} from "./chart.js";
 import {meaningOf} from "./directory.js";
+import {describeHeirs, fetchRenames, heirsOf} from "./heirs.js";
 import {toast} from "./pin.js";
 import {scaled} from "./values.js";
 import {dateAndTime, find, make, many, rounded} from "./words.js";
@@ -89,13 +90,15 @@ async function showPreview() {
       wait: WAIT_S,
       signal,
     });
+    const heirs = heirsOf(await fetchRenames(), `${source.topic}#${source.field}`, span[0], span[1]);
     if (signal.aborted) return;
     const risks = preview.statistics.flatMap(describeRisks);
     if (preview.readings === 0 && risks.length === 0) return tell(["There are no readings in this range."]);
     const effect = "will be removed from all brokers. The original messages are kept. This cannot be undone.";
     const [min, max] = [preview.min, preview.max].map(number => scaled(meaningOf(source.topic, source.field), number));
     const label = preview.approximate || risks.length > 0 ? "Remove" : `Remove ${many(preview.readings, "reading")}`;
-    tell([`${describeReadings({...preview, min, max})} ${effect}`, ...risks], url, label);
+    const remarks = heirs.length > 0 ? [describeHeirs(heirs), ...risks] : risks;
+    tell([`${describeReadings({...preview, min, max})} ${effect}`, ...remarks], url, label);
   } catch (problem) {
     if (!signal.aborted) tell([/** @type {Error} */ (problem).message]);
   }

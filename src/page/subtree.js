@@ -3,6 +3,7 @@
 
 import {askJson, events, inPath} from "./broker.js";
 import {fits} from "./catalog.js";
+import {describeHeirs, fetchRenames, heirsOf, splitName} from "./heirs.js";
 import {breakable, button, bytes, count, dateAndTime, find, hashOf, make, many, visible} from "./words.js";
 
 const WAIT_S = 600; // a count reads the whole log
@@ -27,7 +28,7 @@ const DELETE = {
 
 const dialog = find("removal"), confirmation = find("removal-go");
 const keepsStatistics = find("removal-keep");
-let question; // {action, url, run, counted, heir}
+let question; // {action, url, run, counted, heirs}
 
 function tell(words, mayConfirm = false) {
   find("removal-text").textContent = words;
@@ -50,8 +51,8 @@ function describeLoss(loss) {
 }
 
 function showQuestion() {
-  const {action, counted, heir} = question, amount = action.amount(counted), losses = counted.statistics ?? [];
-  const warning = heir ? `The charts of ${visible(heir)} begin with this history. ` : "";
+  const {action, counted, heirs} = question, amount = action.amount(counted), losses = counted.statistics ?? [];
+  const warning = heirs.length > 0 ? `${describeHeirs(heirs)} ` : "";
   const words = warning + (amount ? `${amount} ${action.effect}` : action.nothing);
   find("removal-choice").hidden = losses.length === 0;
   if (losses.length === 0 || keepsStatistics.checked) {
@@ -75,11 +76,11 @@ async function askToRemove(action, filter) {
   try {
     mine.url = `${action.route}/${inPath(filter)}?all=1`;
     mine.counted = await askJson(`${mine.url}&dry-run=1`, {method: "DELETE", wait: WAIT_S, signal: mine.run.signal});
-    // A rename moves no data, so the old name's statistics are still the past of the new name.
-    const {renames = []} = action === DELETE ? await askJson("renames").catch(() => ({})) : {};
-    mine.heir = renames.find(({from}) => fits(filter, from.split("#")[0]))?.to;
+    const renames = action === DELETE ? await fetchRenames() : [];
+    const isDeleted = name => fits(filter, splitName(name)[0]);
+    mine.heirs = renames.filter(({from}) => isDeleted(from)).flatMap(({from}) => heirsOf(renames, from)).filter(name => !isDeleted(name));
     if (question !== mine) return;
-    keepsStatistics.checked = Boolean(mine.heir && mine.counted.statistics?.length);
+    keepsStatistics.checked = Boolean(mine.heirs.length > 0 && mine.counted.statistics?.length);
     showQuestion();
   } catch (problem) {
     if (question === mine) tell(problem.message);

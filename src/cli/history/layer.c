@@ -1,4 +1,5 @@
 /* layer.c - the commands that the layer history adds to the program, and its parts of others. */
+#include "cli/history/delete_heirs.h"
 #include "cli/history/delete_preview.h"
 #include "cli/history/export_history.h"
 #include "cli/history/import_history.h"
@@ -13,4 +14,6 @@ const struct layer_readings history_readings = {
     .export_range      = export_history,
     .preview_series    = delete_preview_print,
     .preview_readings  = delete_preview_print_readings,
+    .may_have_heirs    = delete_heirs_are_possible,
+    .describe_heirs    = delete_heirs_describe,
 };

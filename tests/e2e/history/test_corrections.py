@@ -357,6 +357,7 @@ def test_a_selection_in_a_chart_is_removed(cluster: Cluster) -> None:
         ],
     )
     field = urllib.parse.quote("<b>t&")
+    assert broker.cli("rename", "attic", "loft").returncode == 0
     with Page(broker.url(f"/#charts?topic=attic&field={field}"), timezoneId="Asia/Kolkata") as page:
         page.wait(".legend", "max 85")
         page(
@@ -367,6 +368,7 @@ def test_a_selection_in_a_chart_is_removed(cluster: Cluster) -> None:
         page.wait(".legend", "2 readings")
         page.click("#chart-correct")
         page.wait("#correction-text", "2 readings (21 to 85) will be removed")
+        page.wait("#correction-text", "The charts of loft#<b>t& begin with this history")
         for hours, words in [(30, "later than the start"), (11.75, "1 reading (85)")]:
             end = datetime.datetime.fromtimestamp(time.time() - hours * HOUR, zoneinfo.ZoneInfo("Asia/Kolkata"))
             page.fill("#correction-until", end.strftime("%Y-%m-%dT%H:%M"))

@@ -103,3 +103,43 @@ def test_only_an_administrator_learns_the_name_of_an_heir(cluster: Cluster) -> N
         answer = broker.http(method, path, None, rights.authorization(login))
         assert answer.status == 403 and b"secret" not in answer.body
         assert b"secret" in rights.ask(broker, method, path).body
+
+
+# ---- hearsay delete ----
+
+
+@pytest.mark.ci
+def test_delete_names_the_heirs(broker: Broker) -> None:
+    # Broken if an heir of a chain or of a field is not named, or if one that loses nothing is.
+    said = import_text(broker, f"time,t,h\n{START},1,2\n{START + DAY},3,4\n", "--topic", "home/a")
+    rename(broker, "home/a", "home/b")
+    rename(broker, "home/b", "loft")
+    rename(broker, "home/a#h", "damp#h", at=START + HOUR)
+
+    def heirs(*options: str) -> list[str]:
+        lines = run(broker, "delete", *options).splitlines()
+        return sorted(line.split()[2] for line in lines if "by a rename" in line)
+
+    everyone = ["damp#h", "home/b", "loft"]
+    assert heirs("--topic", "home/a", "--dry-run") == everyone
+    assert heirs("--topic", "home/#", "--dry-run") == ["damp#h", "loft"]
+    assert heirs("--id", said.split("--id ")[1].strip(), "--dry-run") == everyone
+    for options in ["--messages-only"], ["--retained"], ["--before", iso(START - DAY)]:
+        assert heirs("--topic", "home/a", "--dry-run", *options) == []
+    times = "--since", iso(START), "--until", iso(START + 1)
+    assert heirs("--readings", "--topic", "home/a", "--field", "h", *times) == ["damp#h"]
+    assert heirs("--readings", "--topic", "loft", "--field", "t", *times) == []
+    assert heirs("--topic", "home/a", "--yes") == ["home/b", "loft"]
+    assert heirs("--topic", "home/a", "--yes") == []
+
+
+def test_delete_names_the_heirs_that_the_preview_does_not_show(cluster: Cluster, broker: Broker) -> None:
+    # Broken if an heir is missed among many series, or where the charts come from the log.
+    import_text(broker, "time,topic,value\n" + "".join(f"{START + i * HOUR},t/{i},1\n" for i in range(30)))
+    rename(broker, "t/29", "heir")
+    assert "heir has inherited" in run(broker, "delete", "--topic", "t/#", "--dry-run")
+    plain = apart(cluster)
+    plain.publish("old", "1")
+    run(plain, "rename", "old", "heir")
+    for options in [], ["--messages-only"]:
+        assert "heir has inherited" in run(plain, "delete", "--topic", "old", "--dry-run", *options)

@@ -89,11 +89,12 @@ def test_deleting_a_replaced_sensor_keeps_the_inherited_history(cluster):
     charts.import_text(broker, "time,shed/old\n" + rows)
     publish_all(broker, [("shed/old", "4"), ("new", "5")])
     assert broker.cli("rename", "shed/old", "new").returncode == 0
+    assert broker.cli("rename", "new", "newest").returncode == 0
     with Page(broker.url("/#topics")) as page:
         page.click("#tree .level:text-is('shed/old')")
         page.click("main .menu summary:visible")
         page.click(".actions button:visible:has-text('Delete')")
-        page.wait("#removal-text", "The charts of new begin with this history")
+        page.wait("#removal-text", "The charts of new, newest begin with this history")
         page.click("#removal-go")
         page.wait("#removal-text", "Deleted")
     assert charts.points(broker, "new", "since=1d&step=1h", "max")[:10] == [4] * 10
