@@ -11,12 +11,14 @@
  *   4. With --follow, keep copying new messages until a signal arrives. */
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/instant.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/publish_member.h"
 #include "cli/cli.h"
 #include "cli/args/broker_address.h"
 #include "cli/print/progress.h"
+#include "cli/data/copy_history.h"
 #include "cli/data/source.h"
 #include "cli/find_broker.h"
 #include "cli/stop.h"
@@ -60,6 +62,7 @@ static const struct command_line usage = {
                 "With --follow, the command keeps copying new messages until you stop it, and\n"
                 "retries when a broker fails. Clients can then move over while both clusters\n"
                 "run.\n\n"
+                "The statistics stay behind, and the command says how to move them.\n\n"
                 "Copies get new ids and times. Their meta has the old ones, under the keys\n" OF
              " and " TIME ".",
     .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n",
@@ -92,6 +95,7 @@ struct copy {
     uint64_t   found;             /* number of copies read from --to */
     uint64_t   number;            /* running number of the last message sent */
     struct buf line, text;
+    char       first_time[WALL_TEXT_BYTES]; /* of the oldest copy, or empty */
     /* `has_begun`: both brokers have answered.  `is_interrupted`: an error ended the run early. */
     bool has_begun, is_interrupted;
 };
@@ -226,6 +230,9 @@ count_copy(struct copy *c, struct id id, const struct source_message *m)
     unsigned bit;
     uint8_t *byte = find_bit(c, id, &bit);
     c->found++;
+    const struct str time = view_raw(&m->view, "time");
+    if (c->first_time[0] == '\0' || str_compare(time, str_of(c->first_time)) < 0)
+        snprintf(c->first_time, sizeof c->first_time, "%.*s", STR_ARG(time));
     if (!byte)
         add_outside_id(c, id);
     else if (*byte & bit)
@@ -465,6 +472,8 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
         code = source_extend(&c->to);
     if (code == EXIT_OK)
         code = read_copies(c, "comparing");
+    if (code == EXIT_OK)
+        copy_history_advise(c->o, from, to, c->first_time);
     int verdict = code == EXIT_OK ? compare_sums(c) : code;
     if (code == EXIT_OK && options_flag(c->o, "follow"))
         code = copy_new(c);

@@ -143,3 +143,27 @@ def test_delete_names_the_heirs_that_the_preview_does_not_show(cluster: Cluster,
     run(plain, "rename", "old", "heir")
     for options in [], ["--messages-only"]:
         assert "heir has inherited" in run(plain, "delete", "--topic", "old", "--dry-run", *options)
+
+
+# ---- hearsay copy ----
+
+
+def test_the_advice_of_copy_moves_the_history(cluster: Cluster, broker: Broker) -> None:
+    # Broken if the printed commands lose a reading, or leave those of the copies at the time of the copy.
+    new, plain = apart(cluster, args=["--statistics", "10y", "--readings", "10y"]), apart(cluster)
+
+    def copy(old: Broker, to: Broker, *options: str) -> str:
+        done = hearsay("copy", "--from", old.url(), "--to", to.url(), "--quiet", *options)
+        assert done.returncode == 0, done.stderr
+        return done.stderr
+
+    write(broker, f"cpu v=1 {START}")
+    assert "history.csv" in copy(broker, plain) and copy(broker, plain, "--topic", "other") == copy(plain, new) == ""
+    import_text(broker, f"time,v\n{START},1\n", "--topic", "gas")
+    broker.publish("hall", '{"v":21}')
+    commands = [line for line in copy(broker, new).splitlines() if line.startswith("  hearsay")]
+    script = "\n".join(commands).replace("TOPIC", "hall").replace("FIELD", "v")
+    env = clean_env() | {"PATH": os.path.dirname(BIN) + ":" + os.environ["PATH"]}
+    subprocess.run(["sh", "-ec", script], env=env, stdin=subprocess.DEVNULL, check=True, timeout=60)
+    for name in "cpu", "gas", "hall":
+        assert select(new, f"SELECT v FROM {name}") == select(broker, f"SELECT v FROM {name}") and count(new, name) == 1
