@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "cli/correction.h"
 #include "cli/history/advances.h"
+#include "cli/history/factor_fields.h"
 #include "cli/history/uses.h"
 #include "cli/print/view.h"
 #include "cli/older_broker.h"
@@ -19,7 +20,7 @@ static const struct option_row rows[] = {
     {"at", OPTION_PATH, NULL, "TIME",
      "use the readings of OLD up to this time [the first reading of NEW, or now]"},
     {"factor", OPTION_PATH, NULL, "NUMBER",
-     "multiply the readings of OLD, as by 1000 from kWh to Wh"},
+     "multiply the readings of OLD, as by 1000 from kWh to Wh; of a topic, all fields"},
     {"same-meter", OPTION_FLAG, NULL, "",
      "count a meter's advance from OLD to NEW, also for an existing rename; =no withdraws that"},
     {"move", OPTION_FLAG, NULL, "", "also move shared alarms, other sections, boards and names"},
@@ -215,6 +216,7 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
     struct buf rename = {0}; /* the next request overwrites the answer */
     buf_sayf(&rename, "%s", body);
     CHECK(view_open(&answer, buf_str(&rename)));
+    factor_fields_report(h, o, &answer);
     if (!find_declaration(o))
         advances_report(h, o, &answer);
     int code = uses_report(h, o, &answer);

@@ -167,3 +167,15 @@ def test_the_advice_of_copy_moves_the_history(cluster: Cluster, broker: Broker) 
     subprocess.run(["sh", "-ec", script], env=env, stdin=subprocess.DEVNULL, check=True, timeout=60)
     for name in "cpu", "gas", "hall":
         assert select(new, f"SELECT v FROM {name}") == select(broker, f"SELECT v FROM {name}") and count(new, name) == 1
+
+
+# ---- hearsay rename ----
+
+
+def test_a_factor_names_its_fields(broker: Broker) -> None:
+    for topic in "old", "same":
+        import_text(broker, f"time,energy,voltage,power\n{START},1,230,5\n", "--topic", topic)
+    rename(broker, "old#power", "load#power")
+    assert "energy, voltage." in rename(broker, "old", "new", "--factor", "1000", "--json")
+    said = rename(broker, "same", "same", "--factor", "1000")
+    assert "energy, power, voltage." in said and "'same#FIELD' 'same#FIELD'" in said
