@@ -38,6 +38,8 @@ aliases_fetch(struct aliases *a, struct hearsay *h)
                  read_name(&view, "from", &arena, &r->from) &&
                  read_name(&view, "to", &arena, &r->to) && view_get(&view, "at") &&
                  reading_parse_time(view_get(&view, "at")->raw, &r->until_ms);
+        if (!rename_parse_factor(view_raw(&view, "factor"), &r->factor))
+            r->factor = 0;
     }
     a->renames = renames_new(list, count);
     arena_fini(&arena);

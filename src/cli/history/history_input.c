@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "cli/cli.h"
+#include "cli/history/units.h"
 #include "cli/print/plain.h"
 #include "cli/stop.h"
 #include "codec/base64.h"
@@ -273,15 +274,6 @@ history_find_label(struct history_input *in, const struct spool_name *field, str
     return label;
 }
 
-static bool
-is_given_unit(const struct history_input *in, struct str name)
-{
-    for (unsigned i = 0; in->layout.units && i < in->layout.units->count; i++)
-        if (str_eq(name, str_of(in->layout.units->text[i])))
-            return true;
-    return false;
-}
-
 /* Beside "1.9 kW", a bare 950 may be W, but a bare 1.8 is not.  In "1.9 K", the K may mean
  * thousands. */
 static void
@@ -299,37 +291,6 @@ settle_bare_numbers(struct history_input *in, const struct spool_name *field)
                  STR_ARG(field->topic->text), STR_ARG(field->text), STR_ARG(x->unit.name));
     x->bare_factor          = x->unit.factor;
     in->spool.needs_recount = true;
-}
-
-/* A series keeps the unit of its first import, unless --unit asks for another one.  A unit that is
- * part of the series' name needs no label. */
-static void
-settle_unit(struct history_input *in, const struct spool_name *name)
-{
-    struct spool_series *x     = name->series;
-    const struct str     topic = name->topic->text, field = name->text, own = x->unit.name;
-    if (own.n == 0 || str_eq(own, unit_find_in_title(field.n > 0 ? field : topic)))
-        return;
-    struct label *label = history_find_label(in, name, STR(""), own);
-    if (!label || label_has_text(label, own) || unit_is_synonym(label->text, own))
-        return;
-    const struct unit earlier = unit_parse(label->text);
-    if (is_given_unit(in, own)) {
-        history_note(in,
-                     "warning: an earlier import gave %.*s#%.*s numbers in %.*s; import all of "
-                     "them again with --unit %.*s",
-                     STR_ARG(topic), STR_ARG(field), STR_ARG(earlier.name), STR_ARG(own));
-        labels_set(&in->labels, label, own);
-    } else if (str_eq(earlier.base, x->unit.base)) {
-        x->is_converted |= earlier.factor != x->unit.factor;
-        x->unit = earlier;
-    } else {
-        history_refuse(
-            in,
-            "after an earlier import, %.*s#%.*s would have numbers in %.*s and in %.*s: "
-            "choose another --topic, or give --unit '%.*s' if this file corrects that import",
-            STR_ARG(topic), STR_ARG(field), STR_ARG(earlier.name), STR_ARG(own), STR_ARG(own));
-    }
 }
 
 /* ---- readings ---- */
@@ -590,7 +551,7 @@ history_read(struct history_input *in)
         if (!field->series)
             continue;
         settle_bare_numbers(in, field);
-        settle_unit(in, field);
+        units_settle_constant(in, field);
         if (field->series->repeats)
             check_repeats(in, field);
     }
@@ -612,6 +573,7 @@ history_input_fini(struct history_input *in)
     map_fini(&in->paths);
     map_fini(&in->levels);
     labels_fini(&in->labels);
+    aliases_fini(&in->aliases);
     buf_fini(&in->name_cells);
     name_changes_fini(&in->name_changes);
     buf_fini(&in->notes);

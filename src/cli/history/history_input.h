@@ -11,6 +11,7 @@
 #define CLI_DATA_HISTORY_INPUT_H
 
 #include "cli/args/options.h"
+#include "cli/history/aliases.h"
 #include "cli/history/labels.h"
 #include "cli/history/name_changes.h"
 #include "cli/history/spool.h"
@@ -65,6 +66,7 @@ struct history_input {
     uint64_t            listed_count;   /* of the broker's series */
     uint64_t            lost_row_count; /* the bare hours of a series that the file would replace */
     struct labels       labels;
+    struct aliases      aliases;    /* only its renames, which units.h needs */
     struct buf          name_cells; /* of struct name_cell */
     struct name_changes name_changes;
     uint32_t            source;        /* of the current line's readings (spool.h) */

@@ -9,6 +9,7 @@
 #include "cli/history/point_pages.h"
 #include "cli/history/table.h"
 #include "cli/history/history_list.h"
+#include "cli/history/units.h"
 #include "cli/stop.h"
 #include "cli/cli.h"
 #include "client/handle.h"
@@ -430,7 +431,7 @@ import_input(struct history_input *in, const struct options *o, struct hearsay *
     struct sender s       = {in, h, "/readings", .page_bytes = PAGE_BYTES,
                              .arrival.keeps_texts = is_dry_run(o)};
     bool          is_read = history_read(in) && stop_signal() == 0 && check_broker(in, o, h) &&
-                   !in->spool.has_failed && stop_signal() == 0;
+                   units_settle_changing(in, h) && !in->spool.has_failed && stop_signal() == 0;
     int code = EXIT_ERROR;
     progress_clear(&in->progress);
     if (is_read && (is_dry_run(o) || !options_flag(o, "quiet")))
@@ -575,6 +576,9 @@ import_history(const struct options *o, struct hearsay *h)
         code == EXIT_OK && in.paths.count > 0 ? labels_fetch(&in.labels, h) : HEARSAY_OK;
     if (status != HEARSAY_OK && !is_dry_run(o))
         code = cli_fail(NAME, h, status);
+    /* Older releases have no renames, and a dry run needs no right to list them. */
+    if (code == EXIT_OK && !in.is_offline)
+        (void)aliases_fetch(&in.aliases, h);
     stop_catch();
     spool_open(&in.spool);
     if (code == EXIT_OK)

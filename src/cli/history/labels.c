@@ -53,10 +53,31 @@ add_key(struct labels *l, struct str topic, uint64_t key)
     return label;
 }
 
+static uint64_t
+key_of_label(struct str topic, struct str field, struct str title)
+{
+    return (hash64(topic) * 31 + hash64(field)) * 31 + hash64(title);
+}
+
+struct label
+labels_peek_unit(const struct labels *l, struct str topic, struct str field, bool is_oldest)
+{
+    const uint64_t      key = key_of_label(topic, field, STR(""));
+    const struct label *own = find_key(l, topic, key), *plain = find_key(l, STR(""), key);
+    const struct label *found = plain && (!own || plain->lamport >= own->lamport) ? plain : own;
+    if (!found || found->source != LABEL_FROM_BROKER)
+        return (struct label){0};
+    struct label        copy  = *found;
+    const struct label *entry = find_key(l, found->topic, key_of_text(key, found->hash));
+    if (is_oldest && entry)
+        copy.import = entry->import;
+    return copy;
+}
+
 struct label *
 labels_find(struct labels *l, struct str topic, struct str field, struct str title)
 {
-    const uint64_t      key   = (hash64(topic) * 31 + hash64(field)) * 31 + hash64(title);
+    const uint64_t      key   = key_of_label(topic, field, title);
     const struct label *plain = find_key(l, STR(""), key);
     struct label       *label = add_key(l, topic, key);
     if (label && plain && label->source != LABEL_FROM_FILE && plain->lamport >= label->lamport) {
@@ -111,7 +132,7 @@ labels_set(struct labels *l, struct label *label, struct str text)
 }
 
 static void
-read_body(struct labels *l, struct str topic, struct str body, uint64_t lamport)
+read_body(struct labels *l, struct str topic, struct str body, uint64_t lamport, struct str import)
 {
     for (struct str line; text_next_line(&body, &line);) {
         char head[HEAD_BYTES + 1], *end;
@@ -121,12 +142,26 @@ read_body(struct labels *l, struct str topic, struct str body, uint64_t lamport)
         struct label  *entry = label ? add_key(l, topic, key_of_text(key, hash)) : NULL;
         if (entry)
             entry->record_count++;
+        if (entry && import.n > 0 && (entry->import.n == 0 || lamport < entry->lamport)) {
+            entry->import  = import;
+            entry->lamport = lamport;
+        }
         if (!entry || label->lamport > lamport)
             continue;
-        *label = (struct label){LABEL_FROM_BROKER, .key = key, .hash = hash, .lamport = lamport,
-                                .topic = label->topic};
+        *label =
+            (struct label){LABEL_FROM_BROKER,     .key = key,      .hash = hash, .lamport = lamport,
+                           .topic = label->topic, .import = import};
         keep_text(l, label, str_cut(line, HEAD_BYTES, line.n));
     }
+}
+
+static struct str
+keep_import(struct labels *l, const struct view *message)
+{
+    struct view meta;
+    return view_open(&meta, view_raw(message, "meta"))
+               ? arena_copy(&l->arena, view_raw(&meta, "import"))
+               : STR("");
 }
 
 enum hearsay_status
@@ -145,7 +180,8 @@ labels_fetch(struct labels *l, struct hearsay *h)
         struct str rest = view_items(view_get(&page, "messages"));
         for (struct json_value item; view_next(&rest, &item) && view_open(&message, item.raw);)
             read_body(l, side_record_subject(view_text(&message, "topic", &topic)),
-                      view_text(&message, "body", &room), view_count(&message, "lamport"));
+                      view_text(&message, "body", &room), view_count(&message, "lamport"),
+                      keep_import(l, &message));
         const struct str token = view_text(&page, "next", &room);
         buf_reset(&next);
         if (token.n > 0)

@@ -12,6 +12,9 @@
  * several already goes into a *lasting* record instead, which all imports share and no undo
  * deletes.
  *
+ * A rename's factor may give a series several units.  Its label then has the one that holds at the
+ * import's first reading of that series (units.h).
+ *
  * Each line of the body is "KEY HASH TEXT", with two hexadecimal numbers.  A record counts only for
  * its own subject, whatever keys it has.  If a topic is too long or too deep to be a subject, its
  * record has none.  Deleting the topic cannot find that record, so it has only the hashes of names.
@@ -38,6 +41,7 @@ struct label {
     uint64_t          lamport;      /* of its message; the newest message counts */
     struct str        topic;        /* empty in a record without a subject */
     struct str        text;         /* printable, and perhaps shortened */
+    struct str        import;       /* the id of its message's import; may be empty */
 };
 
 /* A zeroed struct has no labels. */
@@ -50,7 +54,12 @@ struct labels {
 /* Returns the label of a series for a column's title, which is empty for the unit.  A missing label
  * is added with the source LABEL_NONE.  Returns NULL if that would exceed LABELS_MAX. */
 struct label *labels_find(struct labels *l, struct str topic, struct str field, struct str title);
-bool          label_has_text(const struct label *label, struct str text);
+/* Returns a copy of the broker's label for a series' unit, and does not mark it as used.  With
+ * `is_oldest`, `import` is the oldest import that has given it this text.
+ */
+struct label labels_peek_unit(const struct labels *l, struct str topic, struct str field,
+                              bool is_oldest);
+bool         label_has_text(const struct label *label, struct str text);
 /* Returns true if any record of the broker, not only the newest, gives the label this text. */
 bool labels_have_had(const struct labels *l, const struct label *label, struct str text);
 /* Gives the label a text from the file. */

@@ -146,6 +146,23 @@ find_field(struct spool *s, const struct spooled *item)
     return s->latest = field;
 }
 
+double
+unit_changes_factor(const struct unit_change *changes, size_t count, int64_t ms)
+{
+    double factor = 1;
+    for (size_t i = 0; i < count; i++)
+        factor *= ms < changes[i].until_ms ? changes[i].factor : 1;
+    return factor;
+}
+
+/* Returns the factor of the unit that spool_next() gives a number of this time. */
+static double
+find_unit_factor(const struct spool_series *x, int64_t ns)
+{
+    return x->unit.factor *
+           unit_changes_factor(x->changes, x->change_count, time_index(ns, NS_PER_MS));
+}
+
 /* Beside both W and kW, a bare 950 may have either unit. */
 static bool
 note_unit(struct spool *s, struct spool_series *x, const struct unit *unit, double number)
@@ -292,6 +309,8 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
         return x;
     if (x)
         note_number(s, x, item->time_ns, reading_number(r) * factor);
+    if (x && item->time_ns == x->last_ns)
+        x->last_factor = unit ? factor : x->unit.factor;
     const struct waiting w = {item->time_ns, field->index, (uint32_t)s->values.n};
     append_bytes(&s->waiting, &w, sizeof w);
     size_t number_bytes = x ? sizeof r->integer + (factor != 1) * sizeof factor : 0;
@@ -494,7 +513,7 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
     if (data.n > sizeof r->number)
         memcpy(&factor, data.p + sizeof r->number, sizeof factor);
     if (x->is_converted)
-        r->number = unit_scale(r->number, factor / x->unit.factor);
+        r->number = unit_scale(r->number, factor / find_unit_factor(x, run->time_ns));
     if (x->previous_ns != run->time_ns) {
         x->previous_ns  = run->time_ns;
         x->previous     = reading_number(r);
@@ -526,7 +545,8 @@ spool_next(struct spool *s, struct spooled *item)
         }
         if (s->is_recounting && reading_is_number(&item->reading)) {
             count_number(field->series, item->time_ns,
-                         reading_number(&item->reading) * field->series->unit.factor);
+                         reading_number(&item->reading) *
+                             find_unit_factor(field->series, item->time_ns));
             s->repeat_count += item->time_ns <= field->given_ns;
         }
         item->time_ns = field->given_ns = time_max(item->time_ns, field->given_ns + 1);

@@ -35,6 +35,12 @@ spool_time_ns(int64_t ms)
     return time_max(-limit_ms, time_min(ms, limit_ms)) * NS_PER_MS;
 }
 
+/* The numbers before this time get a unit that is `factor` times as large as that of later ones. */
+struct unit_change {
+    int64_t until_ms;
+    double  factor;
+};
+
 /* The numbers of one field.  The figures are in the base of the unit. */
 struct spool_series {
     uint64_t    count;
@@ -44,12 +50,19 @@ struct spool_series {
     bool        is_converted;       /* spool_next() converts the numbers to `unit` */
     double      bare_max, unit_max; /* the largest magnitudes as written, without and with one */
     double      bare_factor;        /* of the unit that such numbers are taken to have, or 0 */
+    double      last_factor;        /* of the unit in which the file has its latest number */
     bool        has_risen, has_fallen;
     int64_t     previous_ns;  /* of the number that was added or read last */
     double      previous;     /* that number; while reading, the first of its time */
     bool        has_returned; /* while reading, to that time */
     uint64_t    lag_ns;       /* the farthest that a number was behind an earlier row */
     struct repeats *repeats;  /* NULL until a time repeats */
+
+    /* For units.h.  With changes, `unit` holds only after the last of them. */
+    bool                      has_changing_unit; /* and still needs its label */
+    struct unit               file_unit;
+    const struct unit_change *changes;
+    size_t                    change_count;
 
     /* The comparison with the broker (overlap.h). */
     bool        has_new_name; /* see name_changes.h */
@@ -109,6 +122,9 @@ struct spool {
     struct buf          sources;  /* of the readings with its topic and time */
     struct buf          left_out; /* a bit for each reading */
 };
+
+/* Returns the product of the factors of the changes that come after this time. */
+double unit_changes_factor(const struct unit_change *changes, size_t count, int64_t ms);
 
 /* Returns TMPDIR or /var/tmp. */
 const char *spool_folder(void);

@@ -179,3 +179,57 @@ def test_a_factor_names_its_fields(broker: Broker) -> None:
     assert "energy, voltage." in rename(broker, "old", "new", "--factor", "1000", "--json")
     said = rename(broker, "same", "same", "--factor", "1000")
     assert "energy, power, voltage." in said and "'same#FIELD' 'same#FIELD'" in said
+
+
+# ---- hearsay import ----
+
+
+def table(*rows: tuple[int, str]) -> str:
+    return "time,e\n" + "".join(f"{time},{cell}\n" for time, cell in rows)
+
+
+def chart(broker: Broker, topic: str) -> list[float]:
+    return points(broker, topic, f"field=e&since={START * 1000}&step=5m", "max")
+
+
+@pytest.mark.parametrize("first", ["before", "after", "both", "across"])
+def test_an_import_uses_the_unit_of_each_time(broker: Broker, first: str) -> None:
+    # Broken if a reading is off by the factor, whichever side of the change the first import lay on.
+    change = CUTOFF + 1000
+    rename(broker, "m", "m", "--factor", "1000", at=change)
+    rows = {"before": [(change - 600, "3 kWh")], "after": [(change, "4000 Wh")]}
+    rows["both"] = rows["across"] = rows["before"] + rows["after"]
+    for part in [rows[first]] if first != "both" else [rows["before"], rows["after"]]:
+        import_text(broker, table(*part), "--topic", "m")
+    said = import_text(broker, table((START, "1000 Wh"), (change + DAY, "6 kWh")), "--topic", "m")
+    assert f"in kWh before {iso(change)}, and in Wh from then on" in said and "min 1000, max 6000" in said
+    import_text(broker, table((change + HOUR, "5 kWh")), "--topic", "m")
+    import_text(broker, table((START + HOUR, "2000 Wh")), "--topic", "m")
+    assert "warning" not in import_text(broker, table((change + 2 * DAY, "7 kWh")), "--topic", "m", "--unit", "Wh")
+    assert chart(broker, "m") == sorted(
+        [1000, 2000, 5000, 6000, 7000, *(3000 + 1000 * (t == change) for t, _ in rows[first])]
+    )
+
+
+def test_an_import_finds_the_unit_under_the_other_name(broker: Broker) -> None:
+    import_text(broker, table((START, "1 kWh")), "--topic", "a")
+    import_text(broker, table((CUTOFF, "2000 Wh")), "--topic", "d")
+    rename(broker, "a#e", "b#e", "--factor", "1000")
+    rename(broker, "c", "d", "--factor", "1000")
+    import_text(broker, table((CUTOFF, "2 kWh")), "--topic", "b")
+    import_text(broker, table((START, "1000 Wh")), "--topic", "c")
+    assert chart(broker, "b") == chart(broker, "d") == [1000, 2000]
+
+
+def test_an_import_does_not_guess_the_time_of_a_unit(broker: Broker) -> None:
+    # Broken if a unit is applied to the wrong side of a change, because only the row that has both sides is left.
+    import_text(broker, table((CUTOFF + 100, "1000 Wh")), "--topic", "m")
+    rename(broker, "m", "m", "--factor", "1000", at=CUTOFF + 100)
+    settle(broker)
+    drop_single_readings(broker)
+    later = table((CUTOFF + DAY, "2 kWh"))
+    assert "give --unit" in import_text(broker, later, "--topic", "m", code=1)
+    import_text(broker, later, "--topic", "m", "--unit", "Wh")
+    import_text(broker, table((CUTOFF + 2 * DAY, "3 kWh")), "--topic", "m")
+    assert chart(broker, "m")[-2:] == [2000, 3000]
+    assert "only one side" in import_text(broker, f"time,e (kWh)\n{START},1\n", "--topic", "m", "--quiet")
