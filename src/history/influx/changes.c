@@ -210,23 +210,30 @@ keep_list(void *run)
     (void)run;
 }
 
+/* For a broker that cannot tell which points the old names have. */
+static void
+protect_all_old_names(struct influx_run *r)
+{
+    const struct renames *all = r->query->request.renames;
+    for (uint32_t i = 0; all && i < all->count && !influx_has_failed(r); i++) {
+        const struct str         filter = find_filter(r, all->at[i].from.topic);
+        const struct series_name heir   = find_heir(r, all->at[i].from, SPAN_ALL);
+        if (filter.n > 0 && heir.topic.n > 0)
+            refuse_for_heir(r, heir, filter);
+    }
+}
+
 /* Leaves only the series chosen whose renames lead out of the list, and returns true if there are
- * any.  If the read could not show that they have no points, the statement is refused at once. */
+ * any. */
 static bool
 choose_old_names(struct influx_run *r)
 {
-    const bool is_blind = r->query->request.warning || r->fields.count > r->capacity;
-    bool       has_any  = false;
+    bool has_any = false;
     for (uint32_t i = 0; i < r->series[INPUT_WRITTEN].count; i++) {
         struct influx_series *s = r->series[INPUT_WRITTEN].at[i]->data;
-        if (!s->is_chosen)
-            continue;
-        const struct series_name heir =
-            find_heir(r, (struct series_name){.topic = s->name}, SPAN_ALL);
-        s->is_chosen = heir.topic.n > 0;
+        s->is_chosen            = s->is_chosen &&
+                       find_heir(r, (struct series_name){.topic = s->name}, SPAN_ALL).topic.n > 0;
         has_any |= s->is_chosen;
-        if (s->is_chosen && is_blind)
-            refuse_for_heir(r, heir, find_filter(r, s->name));
     }
     return has_any;
 }
@@ -262,7 +269,9 @@ changes_plan_read(struct influx_run *r)
         r->names[INPUT_MQTT].count > 0)
         return false; /* changes_list() refuses these */
     list_topics(r);
-    return choose_old_names(r) && !influx_has_failed(r);
+    if (r->query->request.warning || r->fields.count > r->capacity)
+        protect_all_old_names(r);
+    return !influx_has_failed(r) && choose_old_names(r);
 }
 
 /* A removal has whole milliseconds, so it leaves out one at its edge if a point there must stay. */

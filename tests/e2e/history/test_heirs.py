@@ -77,6 +77,14 @@ def test_only_an_heir_outside_the_statement_prevents_a_drop(broker: Broker) -> N
     assert ask(broker, "DROP MEASUREMENT m") == {"statement_id": 0} and count(broker, "m") == 0
 
 
+def test_a_drop_is_refused_if_its_points_cannot_be_checked(broker: Broker) -> None:
+    # Broken if more fields than one read can have let a drop pass, or prevent one that has no heir.
+    write(broker, "\n".join(f"m,id={k} " + ",".join(f"f{k}_{i}=1" for i in range(50)) + f" {START}" for k in range(25)))
+    rename(broker, HOME + "m/id=24", "heir")
+    assert "hearsay delete --topic" in ask(broker, "DROP MEASUREMENT m")["error"]
+    assert ask(broker, "DROP SERIES FROM m WHERE id != '24'") == {"statement_id": 0}
+
+
 @pytest.mark.parametrize("kept", ["readings", "rows", "log"])
 def test_a_deletion_with_a_time_warns_of_an_heir(cluster: Cluster, kept: str) -> None:
     broker = cluster.make(1)[0] if kept == "log" else start(cluster, "--statistics", "10y")
