@@ -79,7 +79,7 @@ def test_only_an_heir_outside_the_statement_prevents_a_drop(broker: Broker) -> N
 
 def test_a_drop_is_refused_if_its_points_cannot_be_checked(broker: Broker) -> None:
     # Broken if more fields than one read can have let a drop pass, or prevent one that has no heir.
-    write(broker, "\n".join(f"m,id={k} " + ",".join(f"f{k}_{i}=1" for i in range(50)) + f" {START}" for k in range(25)))
+    write(broker, "\n".join(f"m,id={k} " + ",".join(f"f{k}_{i}=1" for i in range(50)) + f" {START}" for k in range(45)))
     rename(broker, HOME + "m/id=24", "heir")
     assert "hearsay delete --topic" in ask(broker, "DROP MEASUREMENT m")["error"]
     assert ask(broker, "DROP SERIES FROM m WHERE id != '24'") == {"statement_id": 0}
