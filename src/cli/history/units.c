@@ -462,8 +462,9 @@ label_first_readings(struct history_input *in)
     for (struct spooled item; stop_signal() == 0 && spool_next(&in->spool, &item);) {
         struct spool_series *x  = item.name->series;
         const int64_t        ms = time_index(item.time_ns, NS_PER_MS);
-        topic_ms                = item.name->topic == topic ? topic_ms : ms;
-        topic                   = item.name->topic;
+        CHECK(item.name->topic);
+        topic_ms = item.name->topic == topic ? topic_ms : ms;
+        topic    = item.name->topic;
         if (!reading_is_number(&item.reading) || !x->has_changing_unit)
             continue;
         x->has_changing_unit = false;
