@@ -202,7 +202,7 @@ void http_route_none(struct conn *c, struct http_conn *h, const struct http_ask 
 
 #define HTTP_JSON STR("application/json")
 #define HTTP_PROBLEM STR("application/problem+json")
-enum { HTTP_EXTRA_MAX = 4 };
+enum { HTTP_EXTRA_MAX = 8 };
 
 struct http_said {
     uint16_t                  status;
