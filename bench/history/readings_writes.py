@@ -49,3 +49,20 @@ def measure_writes(results: Results, folder: Path, args: argparse.Namespace) -> 
             ours = write_batches(http, broker.pid, batches)
         for what, own, other in zip(["seconds", "processor seconds", "MiB"], ours, theirs):
             results.add(f"writes: {sensor_count} sensors, {what}", f"{own:.1f}", f"<= {other:.1f}", own <= other)
+
+
+def time_one_timestamp(folder: Path, count: int, batch_lines: int) -> float:
+    """Returns the processor seconds for writing the points and reading the last one."""
+    at_ns = (int(time.time()) - 7200) * 10**9
+    with open_broker(folder, [*READINGS, "--max-message", "16M"]) as broker, Http(broker.port, timeout=600) as http:
+        began_s = broker.cpu_seconds()
+        for first in range(0, count, batch_lines):
+            influx.write(http, [f"meter v={i} {at_ns}\n" for i in range(first, first + batch_lines)])
+        assert [row[1] for row in influx.rows(http, "SELECT v FROM meter")] == [count - 1]
+        return float(broker.cpu_seconds() - began_s)
+
+
+def measure_one_timestamp(results: Results, folder: Path, args: argparse.Namespace) -> None:
+    for name, batch_lines in ("one request", 0), ("many requests", BATCH_LINES):
+        few, many = (time_one_timestamp(folder / f"{name} {n}", n, batch_lines or n) for n in (30_000, 300_000))
+        results.add(f"one-time: {name}, processor seconds", f"{few:.2f} and {many:.2f}", "<= 15 x", many <= 15 * few)

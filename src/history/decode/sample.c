@@ -21,6 +21,15 @@ sample_compare(const struct sample *a, const struct sample *b)
     return 0;
 }
 
+bool
+sample_is_visible(const struct sample *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (!s->reading[i].is_hidden)
+            return true;
+    return false;
+}
+
 void
 sample_drop_removed(struct sample *s, struct str topic, const struct deletions *set)
 {
@@ -117,6 +126,37 @@ samples_hide(struct samples *list)
             later = (struct map){0};
         }
     }
+}
+
+void
+samples_drop_hidden(struct samples *list)
+{
+    struct map numbers = {0}; /* the hidden ones that stay, with the current time */
+    size_t     kept    = 0;
+    samples_hide(list);
+    for (size_t i = 0; i < list->count; i++) {
+        struct sample s       = list->at[i];
+        const bool    is_last = i + 1 == list->count || !sample_shares_time(&s, &list->at[i + 1]);
+        s.count               = 0;
+        for (uint32_t k = 0; k < list->at[i].count; k++) {
+            const struct reading *r        = &s.reading[k];
+            bool                  is_first = r->is_hidden && reading_is_number(r) &&
+                            !map_find(&numbers, hash64(r->field), has_field, &r->field);
+            if (s.is_point && r->is_hidden && !is_first)
+                continue;
+            s.reading[s.count] = *r;
+            if (is_first)
+                map_add(&numbers, hash64(r->field), &s.reading[s.count]);
+            s.count++;
+        }
+        if (!s.is_point || s.count > 0 || is_last)
+            list->at[kept++] = s;
+        if (is_last && numbers.count > 0) {
+            map_fini(&numbers);
+            numbers = (struct map){0};
+        }
+    }
+    list->count = kept;
 }
 
 void

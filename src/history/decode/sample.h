@@ -100,6 +100,15 @@ sample_is_expired(const struct sample *s, struct wall now)
     return s->expires_ms != 0 && s->expires_ms <= now.ms;
 }
 
+static inline bool
+sample_shares_time(const struct sample *a, const struct sample *b)
+{
+    return a->ms == b->ms && a->ns == b->ns;
+}
+
+/* Returns true if the sample has a reading that is not hidden. */
+bool sample_is_visible(const struct sample *s);
+
 /* Orders by time, Lamport time, id and position.  Returns 0 for two copies of one sample. */
 int sample_compare(const struct sample *a, const struct sample *b);
 
@@ -115,6 +124,10 @@ void samples_add(struct samples *list, const struct sample *s);
 void samples_sort(struct samples *list);
 /* Marks the readings of a sorted list that a later point hides. */
 void samples_hide(struct samples *list);
+/* Does the same, and takes out the points' hidden readings, except for each field's first number of
+ * a time.  A point that has no readings left goes, too, unless it is the last sample of its time.
+ */
+void samples_drop_hidden(struct samples *list);
 void samples_reset(struct samples *list);
 void samples_fini(struct samples *list);
 

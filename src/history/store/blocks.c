@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "history/store/crowds.h"
 
 enum { ID_GRAIN = 1024 }; /* the ranges of an hour are rounded to this, which saves statements */
 enum { BULK_READINGS_MIN = 1024 }; /* a fragment of a bulk (buffer.c) with as many is not merged */
@@ -53,6 +54,8 @@ insert_block(struct statistics *st, struct kept_topic *t, struct str block, cons
                            time_index(newest_ms, DAY_MS), expires_ms < FAR_MS ? expires_ms : 0);
     sqlite3_bind_blob(q, 8, block.p, (int)block.n, SQLITE_STATIC);
     keeper_change(st, q);
+    if (st->error == ERR_OK)
+        crowds_note_block(st, sqlite3_last_insert_rowid(st->db));
     st->change_count += block.n / ROW_BYTES;
     if (newest_ms < st->blocks_from_ms)
         st->tidying.old_day = time_min(st->tidying.old_day, day);

@@ -172,6 +172,8 @@ drop_known(struct statistics *st, struct kept_topic *t, struct samples *list)
         while (has_more &&
                (at == scan.samples.count || sample_compare(&scan.samples.at[at], &s) < 0))
             if (at++ == scan.samples.count) {
+                if (scan.has_begun && sample_compare(&scan.next, &s) < 0)
+                    scan.next = s; /* any number of earlier samples may have its time */
                 has_more = scan_next(st, t, &scan);
                 at       = 0;
                 overlaps |= has_more;
@@ -217,7 +219,7 @@ write_fragments(struct statistics *st, struct kept_topic *t)
     buffer_read(st, t, (struct field_choice){0}, list);
     t->waiting = NULL;
     samples_sort(list);
-    if (w->lacks_rows)
+    if (w->may_be_known)
         (void)drop_known(st, t, list);
     blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
     for (size_t i = 0; w->lacks_rows && i < list->count;)

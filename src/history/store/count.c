@@ -252,8 +252,10 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     /* The buffer comes first, because making room in it may derive the rows of this sample. */
     bool is_over =
         time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
-    if (s->id.seq > 0 && (!is_added || !is_over))
+    if (s->id.seq > 0 && (!is_added || !is_over)) {
         buffer_add(st, t, s, series, !is_added || needs_derived_rows(st, s, series));
+        t->waiting->may_be_known |= source != SAMPLE_NEW;
+    }
     if (is_added && t->field_count > 0) {
         rows_note_time(st, time_min(s->message_ms, st->now.wall.ms));
         for (uint32_t i = 0; i < s->count; i++)

@@ -120,7 +120,7 @@ static void
 fold_stored_samples(struct statistics *st, int64_t until_ms)
 {
     struct derivation *d    = &st->derivation;
-    struct scan        scan = {.times = {d->until_ms, until_ms}};
+    struct scan        scan = {.times = {d->until_ms, until_ms}, .applies_points = true};
     while (scan_next(st, d->topic, &scan))
         fold_samples(st, &scan.samples);
     scan_fini(&scan);

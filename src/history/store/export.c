@@ -136,6 +136,7 @@ export_window(struct exporter *x, const struct kept_topic *t, struct span hours)
     uint64_t           found[HOURS_A_DAY + 1] = {0};
     size_t             kept = 0, twin_at = 0;
     found[(hours.from - day_ms) / HOUR_MS] = x->number_count;
+    scan.applies_points = twin.applies_points = true;
     x->next = scan_next(st, t, &scan) ? scan.next : (struct sample){.ms = hours.until};
     x->work += STATEMENT_WORK;
     for (size_t i = 0; i < list->count; i++) {

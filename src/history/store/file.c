@@ -7,6 +7,7 @@
 #include "base/varint.h"
 #include "core/topics/deletions.h"
 #include "core/types/vector.h"
+#include "history/store/crowds.h"
 #include "io/portable.h"
 #include "store/store_foreign.h"
 
@@ -359,6 +360,7 @@ close_file(struct statistics *st)
     ids_clear(&st->lacking);
     ids_clear(&st->hole);
     exchange_free(st);
+    crowds_forget(st);
     review_clear(&st->review);
     memset(st->noted_ids, 0, sizeof st->noted_ids);
     st->repair       = (struct repair){0};

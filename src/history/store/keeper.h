@@ -11,6 +11,7 @@
  *     buffer.c         holds the newest samples, until they become a fragment
  *     blocks.c         reads and writes single blocks
  *     scan.c           yields the samples of a topic in their order
+ *     crowds.c         orders the blocks of a millisecond with very many samples
  *     rows.c           reads and writes single rows
  *     derive.c         computes rows from blocks
  *     export.c         yields the readings for an export
@@ -108,6 +109,7 @@ struct waiting {
     struct span   times;
     uint32_t      sample_count, weight;
     bool          lacks_rows;
+    bool          may_be_known; /* the blocks may have some of them already */
     uint32_t      base_count;
     uint64_t      base[]; /* the last value at each position that the first sample has had */
 };
@@ -366,6 +368,9 @@ struct statistics {
     struct derivation     derivation;
     struct points_result  derived, points_results[POINTS_RESULTS]; /* the latter is a ring */
     uint64_t              points_count;
+
+    struct map crowd_notes;      /* see crowds.h */
+    int64_t    last_noted_block; /* the highest id in those notes */
 
     struct ids      seen, lacking, hole;         /* see holes.c */
     uint64_t        reread_lsn, reread_lsn_last; /* the first is 0 at the beginning */
@@ -710,6 +715,11 @@ struct scan {
 
     const struct held_topic
         *held; /* NULL, or further blocks; with them, `st` and `t` may be NULL */
+
+    /* Set it if you look at `is_hidden`.  Otherwise only the points of the same window hide a
+     * reading.  The scan may then leave out hidden points, but keeps a field's first number of each
+     * time, which the rows may have counted. */
+    bool applies_points;
 };
 
 /* Moves to the next window, which is never empty.  Returns false at the end. */

@@ -37,7 +37,7 @@ static bool
 search_readings(struct statistics *st, const struct kept_series *s, struct span times,
                 uint64_t *work)
 {
-    struct scan scan     = {times, .fields = {is_field_of, s}};
+    struct scan scan     = {times, .fields = {is_field_of, s}, .applies_points = true};
     bool        is_found = false;
     while (!is_found && scan_next(st, s->topic, &scan)) {
         const struct samples *list = &scan.samples;

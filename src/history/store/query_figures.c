@@ -286,8 +286,9 @@ query_figures_begin(struct query_part *p, struct kept_topic *t)
     }
     p->scan = (struct scan){find_scanned_times(p, -FAR_MS),
                             {wants_field, p},
-                            .samples = p->scan.samples,
-                            .held    = p->scan.held};
+                            .samples        = p->scan.samples,
+                            .held           = p->scan.held,
+                            .applies_points = true};
     return !span_is_empty(p->scan.times) || query_figures_continue(p);
 }
 

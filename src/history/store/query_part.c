@@ -207,8 +207,10 @@ is_field_of(const void *series, struct str path)
 static void
 count_joined_readings(struct query_part *p, const struct kept_series *other, struct split_row *row)
 {
-    struct scan scan = {
-        row->times, {is_field_of, other}, .held = source_find_held(p->source, p->twin->topic)};
+    struct scan scan  = {row->times,
+                         {is_field_of, other},
+                         .held           = source_find_held(p->source, p->twin->topic),
+                         .applies_points = true};
     uint64_t count = 0;
     double   sum   = 0;
     for (; scan_next(p->st, other->topic, &scan); p->work += WINDOW_WORK)
@@ -462,8 +464,9 @@ begin_scan(struct query_part *p)
 {
     p->scan = (struct scan){find_split_times(p, -FAR_MS),
                             {wants_field, p},
-                            .samples = p->scan.samples,
-                            .held    = p->scan.held};
+                            .samples        = p->scan.samples,
+                            .held           = p->scan.held,
+                            .applies_points = true};
     if (span_is_empty(p->scan.times))
         end_part(p);
 }

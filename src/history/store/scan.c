@@ -3,10 +3,18 @@
  * Late readings make blocks overlap in any way, and memory has to stay bounded.  So a scan goes
  * through *windows*.  It collects the blocks of a day in the order of their beginnings, and ends
  * the window where the next block begins.  If overlapping blocks bring too many samples, it keeps
- * only the earliest, and reads the others again for the next window. */
+ * only the earliest, and reads the others again for the next window.
+ *
+ * One millisecond may have any number of samples.  A scan that applies points first drops the
+ * hidden ones, so that 300,000 points of one time fit into a window.  If a window still has to end
+ * within its first millisecond, the scan orders the blocks by their samples (crowds.h).  And if it
+ * ends among the samples of one time, the scan looks ahead for the points that hide them. */
 #include "history/store/keeper.h"
 
+#include "base/hash.h"
+#include "base/mem.h"
 #include "history/series/held.h"
+#include "history/store/crowds.h"
 
 /* A load is a number of samples and readings, weighted by their memory. */
 enum { SAMPLE_LOAD = 2, LOAD_ENOUGH = 8192, LOAD_KEPT = 16384, LOAD_MAX = 65536 };
@@ -18,7 +26,25 @@ struct window {
     struct sample   from, until; /* only their order counts; `until` is exclusive */
     size_t          load, block_count;
     int64_t         whole_block; /* see struct scan */
+
+    struct field_choice     fields;
+    bool                    applies_points;
+    bool                    is_look_ahead; /* it takes only points, and never ends early */
+    struct str              topic;
+    const struct deletions *deletions; /* NULL if the blocks have no removed readings */
 };
+
+static struct sample
+time_of(const struct sample *s)
+{
+    return (struct sample){.ms = s->ms, .ns = s->ns};
+}
+
+static bool
+is_within_a_ms(const struct sample *place)
+{
+    return sample_compare(place, &(struct sample){.ms = place->ms}) > 0;
+}
 
 static size_t
 find_load(const struct sample *s)
@@ -36,7 +62,8 @@ trim_samples(struct window *w, size_t first)
     for (size_t i = first; i < list->count; i++) {
         load += find_load(&list->at[i]);
         if (sample_compare(&list->at[i], &w->from) >= 0 &&
-            sample_compare(&list->at[i], &w->until) < 0)
+            sample_compare(&list->at[i], &w->until) < 0 &&
+            (list->at[i].is_point || !w->is_look_ahead))
             list->at[kept++] = list->at[i];
     }
     w->whole_block = kept == list->count ? w->whole_block : 0;
@@ -44,17 +71,28 @@ trim_samples(struct window *w, size_t first)
     return load;
 }
 
+static void
+sort_window(struct window *w)
+{
+    (void)trim_samples(w, 0);
+    for (size_t i = 0; w->deletions && i < w->samples->count; i++)
+        sample_drop_removed(&w->samples->at[i], w->topic, w->deletions);
+    samples_sort(w->samples);
+}
+
 /* Samples of one time stay together if they can, because a point may hide the others. */
 static void
 shrink_window(struct window *w)
 {
+    sort_window(w);
+    if (w->applies_points)
+        samples_drop_hidden(w->samples);
     struct samples all = *w->samples;
     size_t         end = 0;
-    samples_sort(&all);
-    for (w->load = 0; end < all.count && w->load < LOAD_KEPT; end++)
+    for (w->load = 0; end < all.count && (w->load < LOAD_KEPT || w->is_look_ahead); end++)
         w->load += find_load(&all.at[end]);
     if (end < all.count) {
-        const struct sample time = {.ms = all.at[end].ms, .ns = all.at[end].ns};
+        const struct sample time = time_of(&all.at[end]);
         w->until                 = sample_compare(all.at, &time) < 0 ? time : all.at[end];
     }
     *w->samples = (struct samples){0};
@@ -64,20 +102,20 @@ shrink_window(struct window *w)
 }
 
 static bool
-has_enough_before(const struct window *w, int64_t ms)
+has_enough_before(const struct window *w, const struct sample *place)
 {
     size_t load = 0;
     for (size_t i = 0; w->load >= LOAD_ENOUGH && i < w->samples->count && load < LOAD_ENOUGH; i++)
-        load += w->samples->at[i].ms < ms ? find_load(&w->samples->at[i]) : 0;
+        load += sample_compare(&w->samples->at[i], place) < 0 ? find_load(&w->samples->at[i]) : 0;
     return load >= LOAD_ENOUGH;
 }
 
-/* Makes room for a block that begins at the time, or ends the window there and returns false. */
+/* Makes room for a block that begins at the place, or ends the window there and returns false. */
 static bool
-admit_block(struct window *w, int64_t from_ms)
+admit_block(struct window *w, struct sample from)
 {
-    if (has_enough_before(w, from_ms)) {
-        w->until = (struct sample){.ms = from_ms};
+    if (has_enough_before(w, &from)) {
+        w->until = from;
         return false;
     }
     if (w->load > LOAD_MAX)
@@ -90,34 +128,123 @@ add_held_blocks(const struct scan *scan, struct window *w)
 {
     const struct held_block *b = NULL;
     while ((b = held_next_block(scan->held, b, (struct span){w->from.ms, w->until.ms + 1})) &&
-           admit_block(w, b->times.from)) {
+           admit_block(w, (struct sample){.ms = b->times.from})) {
         size_t first = w->samples->count;
-        if (block_decode(scan->held->coder, b->bytes, scan->fields, w->samples) == ERR_OK)
+        if (block_decode(scan->held->coder, b->bytes, w->fields, w->samples) == ERR_OK)
             w->load += trim_samples(w, first);
     }
 }
 
-static void
-fill_window(struct statistics *st, const struct kept_topic *t, struct field_choice fields,
-            struct window *w)
+/* Returns false if it has given up, because the window's first millisecond is a crowd. */
+static bool
+add_blocks(struct statistics *st, const struct kept_topic *t, struct window *w)
 {
-    const struct span   times = {w->from.ms, w->until.ms};
+    const struct span   times          = {w->from.ms, w->until.ms + is_within_a_ms(&w->until)};
+    const bool          continues_a_ms = is_within_a_ms(&w->from);
+    bool                is_crowd       = false;
     struct listed_block b;
     for (bool has_block = t->block_bytes > 0 && blocks_first(st, t, times, &b);
          has_block && b.times.from <= w->until.ms; has_block = blocks_next(st, &b)) {
-        if (!admit_block(w, b.times.from))
+        if (!admit_block(w, (struct sample){.ms = b.times.from}))
+            break;
+        is_crowd =
+            w->until.ms == w->from.ms || (continues_a_ms && crowds_know(st, b.id, w->from.ms));
+        if (is_crowd)
             break;
         size_t first = w->samples->count;
-        (void)blocks_read_part(st, t, &b, fields, w->block_count < PARTS_MAX ? times : SPAN_ALL,
+        (void)blocks_read_part(st, t, &b, w->fields, w->block_count < PARTS_MAX ? times : SPAN_ALL,
                                w->samples);
         w->whole_block = ++w->block_count == 1 && span_includes(times, b.times) ? b.id : 0;
         w->load += trim_samples(w, first);
     }
     blocks_stop(st);
-    if (t->waiting && span_meets(t->waiting->times, (struct span){w->from.ms, w->until.ms + 1})) {
-        buffer_read(st, t, fields, w->samples);
+    return !is_crowd;
+}
+
+/* Fills the window anew, and ends it with its first millisecond at the latest. */
+static void
+add_crowd(struct statistics *st, const struct kept_topic *t, struct window *w)
+{
+    const struct span   times = span_around(w->from.ms, 1);
+    struct crowd_block *list;
+    const size_t        count = crowds_list(st, t, times.from, &list);
+    samples_reset(w->samples);
+    w->load        = 0;
+    w->whole_block = 0;
+    if (w->until.ms >= times.until)
+        w->until = (struct sample){.ms = times.until};
+    for (const struct crowd_block *b = list;
+         b < list + count && sample_compare(&b->first, &w->until) < 0; b++) {
+        if (sample_compare(&b->last, &w->from) < 0 || (w->is_look_ahead && !b->has_points))
+            continue;
+        if (!admit_block(w, w->applies_points ? time_of(&b->first) : b->first))
+            break;
+        size_t first = w->samples->count;
+        (void)blocks_read_part(st, t, &b->block, w->fields, times, w->samples);
+        w->load += trim_samples(w, first);
+    }
+    mem_free(list);
+}
+
+/* Leaves the window sorted. */
+static void
+fill_window(struct statistics *st, const struct kept_topic *t, const struct scan *scan,
+            struct window *w)
+{
+    if (t && t->stale) {
+        w->topic     = t->name;
+        w->deletions = st->settings.deletions;
+    }
+    if (t && !add_blocks(st, t, w))
+        add_crowd(st, t, w);
+    if (t && t->waiting &&
+        span_meets(t->waiting->times, (struct span){w->from.ms, w->until.ms + 1})) {
+        buffer_read(st, t, w->fields, w->samples);
         w->whole_block = 0;
     }
+    add_held_blocks(scan, w);
+    sort_window(w);
+}
+
+static bool
+has_field(const void *reading, const void *field)
+{
+    return str_eq(((const struct reading *)reading)->field, *(const struct str *)field);
+}
+
+static bool
+is_field_in_map(const void *readings, struct str field)
+{
+    return map_find(readings, hash64(field), has_field, &field) != NULL;
+}
+
+/* For a window that ends among the samples of one time.  The look ahead reads only the fields that
+ * the window has at that time, and that bounds its memory. */
+static void
+hide_by_later_points(struct statistics *st, const struct kept_topic *t, struct scan *scan)
+{
+    struct samples *list = &scan->samples, later = {0};
+    const size_t    count  = list->count;
+    struct map      fields = {0};
+    for (size_t i = count; i-- > 0 && sample_shares_time(&list->at[i], &scan->next);)
+        for (uint32_t k = 0; k < list->at[i].count; k++) {
+            struct reading *r = &list->at[i].reading[k];
+            if (!is_field_in_map(&fields, r->field))
+                map_add(&fields, hash64(r->field), r);
+        }
+    struct window w = {&later,
+                       scan->next,
+                       {.ms = scan->next.ms, .ns = scan->next.ns + 1},
+                       .fields         = {is_field_in_map, &fields},
+                       .applies_points = true,
+                       .is_look_ahead  = true};
+    fill_window(st, t, scan, &w);
+    for (size_t i = 0; i < later.count; i++)
+        *samples_extend(list, 1) = later.at[i];
+    samples_hide(list);
+    list->count = count;
+    samples_fini(&later);
+    map_fini(&fields);
 }
 
 /* Returns the first time in `rest` at which the topic may have a sample, or FAR_MS. */
@@ -156,17 +283,17 @@ scan_next(struct statistics *st, const struct kept_topic *t, struct scan *scan)
         struct window w = {&scan->samples,
                            ms > scan->next.ms ? (struct sample){.ms = ms} : scan->next,
                            .until = {.ms = time_min(span_around(ms, DAY_MS).until, times.until)}};
-        if (t)
-            fill_window(st, t, scan->fields, &w);
-        add_held_blocks(scan, &w);
-        (void)trim_samples(&w, 0);
+        w.fields         = scan->fields;
+        w.applies_points = scan->applies_points;
+        fill_window(st, t, scan, &w);
         scan->next        = w.until;
         scan->whole_block = !t || b || t->stale ? 0 : w.whole_block;
     } while (scan->samples.count == 0);
-    for (size_t i = 0; t && t->stale && i < scan->samples.count; i++)
-        sample_drop_removed(&scan->samples.at[i], t->name, st->settings.deletions);
-    samples_sort(&scan->samples);
-    samples_hide(&scan->samples);
+    const struct sample *last = &scan->samples.at[scan->samples.count - 1];
+    if (scan->applies_points && sample_shares_time(last, &scan->next))
+        hide_by_later_points(st, t, scan);
+    else
+        samples_hide(&scan->samples);
     return true;
 }
 

@@ -20,7 +20,8 @@ source_new(const struct series_query *query, struct series_fold *fold)
     struct source *s = mem_new(sizeof *s);
     memcpy(s, &(struct source){*query, fold, .planner = {&s->query, .times = query->range}},
            sizeof *s);
-    s->scan = mem_new(sizeof *s->scan);
+    s->scan                 = mem_new(sizeof *s->scan);
+    s->scan->applies_points = true;
     return s;
 }
 
@@ -142,15 +143,19 @@ hide_replaced_readings(const struct source *s, struct sample *old, struct str tw
                            source_shows_field(s, twin, r->field, point->ms);
 }
 
-/* Hides the readings of a sorted list for which the answer has a later point of the packed twin. */
+/* Hides the readings of a sorted list for which the answer has a later point of the packed twin.  A
+ * hidden point hides nothing that its successor does not. */
 static void
 hide_replaced_samples(const struct source *s, struct samples *list, const struct held_topic *twin)
 {
     struct scan scan = {.times = {list->at->ms, list->at[list->count - 1].ms + 1}, .held = twin};
     size_t      earlier_count = 0;
+    scan.applies_points       = true;
     while (scan_next(NULL, NULL, &scan))
         for (size_t i = 0; i < scan.samples.count; i++) {
             const struct sample *point = &scan.samples.at[i];
+            if (!sample_is_visible(point))
+                continue;
             while (earlier_count < list->count &&
                    sample_compare(&list->at[earlier_count], point) < 0)
                 earlier_count++;
