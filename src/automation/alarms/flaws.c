@@ -5,6 +5,7 @@
 #include "core/topics/filter_cover.h"
 #include "automation/alarms/automaton.h"
 #include "server/config/config.h"
+#include "server/config/config_advice.h"
 #include "automation/expressions/expression_types.h"
 
 /* Of several rules that match a topic, the last one counts. */
@@ -117,6 +118,19 @@ automation_find_flaw(const struct config *config, const struct config_section *s
     return ERR_OK;
 }
 
+/* This is no flaw, because earlier releases have shared such sections. */
+static void
+advise_on_other_topics(const struct config *config, const struct config_section *section,
+                       const struct config_setting *line)
+{
+    struct other_fields others = {0};
+    if (section_kind_lists("when, until, message, body, changed, level", str_of(line->name)) &&
+        !other_fields_collect(&others, str_of(line->value)))
+        for (uint32_t i = 0; i < others.count; i++)
+            config_advise_on_point_topic(config, section, buf_str(&others.at[i].topic));
+    other_fields_fini(&others);
+}
+
 void
 automation_warn_of_flaws(const struct config *config)
 {
@@ -126,6 +140,8 @@ automation_warn_of_flaws(const struct config *config)
             buf_reset(&problem);
             if (check_line(config, config->sections.at[i], line, &problem) != ERR_OK)
                 tracef(TRACE_WARN, "%.*s", STR_ARG(buf_str(&problem)));
+            advise_on_other_topics(config, config->sections.at[i],
+                                   &config->sections.at[i]->setting[line]);
         }
     buf_fini(&problem);
 }

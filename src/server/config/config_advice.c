@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
+#include "core/types/types_counter.h"
 #include "core/types/types_points.h"
 #include "core/types/types_statistics.h"
 #include "server/config/config_value.h"
@@ -99,42 +100,122 @@ is_overlap_taken(const struct config_topics *t, uint32_t earlier, uint32_t later
     return false;
 }
 
-static void
-advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t later)
+/* Returns true if the section has the setting.  A rule that reload-guard keeps has no lines. */
+static bool
+has_line(const struct config *c, uint32_t index, const char *name)
 {
-    const struct topic_rule *old = &t->rule[earlier], *rule = &t->rule[later];
-    struct buf               lines = {0};
-    if (!rule->store || !filter_overlaps(old->filter, rule->filter))
-        return;
-    if (old->retention_ms > 0 && rule->retention_ms == 0 && !rule->keeps_all) {
-        buf_sayf(&lines, "'retention = ");
-        config_time_text(old->retention_ms, &lines);
-        buf_sayf(&lines, "'");
+    struct str text      = str_of(c->file_text ? c->file_text : "");
+    bool       is_inside = false;
+    for (struct config_line l = {0}; config_next_line(&text, &l);) {
+        if (l.type == CONFIG_HEADER)
+            is_inside = l.number == c->topics.line[index];
+        if (is_inside && l.type == CONFIG_SETTING && str_eq_nocase(l.name, str_of(name)))
+            return true;
     }
+    return false;
+}
+
+static void
+list_setting(struct buf *list, const char *name, struct str value)
+{
+    buf_sayf(list, "%s'%s = %.*s'", list->n > 0 ? " and " : "", name, STR_ARG(value));
+}
+
+static void
+list_duration(struct buf *list, const char *name, uint64_t ms)
+{
+    struct buf text = {0};
+    config_time_text(ms, &text);
+    list_setting(list, name, buf_str(&text));
+    buf_fini(&text);
+}
+
+/* Returns true if the declaration gives the field a kind.  A NULL field stands for all others. */
+static bool
+declares_field(struct str declaration, struct str field)
+{
+    for (struct str name; declaration.n > 0;) {
+        (void)counter_declaration_take(&declaration, &name);
+        if (!name.p || (field.p && str_eq(name, field)))
+            return true;
+    }
+    return false;
+}
+
+static void
+list_cancelled_counters(const struct topic_rule *old, const struct topic_rule *rule,
+                        struct buf *list)
+{
+    struct buf lost = {0};
+    for (struct str rest = str_of(old->counter), field; rest.n > 0;) {
+        const enum counter_kind kind = counter_declaration_take(&rest, &field);
+        if (declares_field(str_of(rule->counter), field))
+            continue;
+        buf_sayf(&lost, "%s", lost.n > 0 ? ", " : "");
+        if (field.p)
+            buf_sayf(&lost, "%.*s:", STR_ARG(field));
+        buf_sayf(&lost, "%s", counter_kind_names[kind]);
+    }
+    if (lost.n > 0)
+        list_setting(list, "counter", buf_str(&lost));
+    buf_fini(&lost);
+}
+
+/* These settings concern only stored messages. */
+static void
+list_cancelled_keeping(const struct topic_rule *old, const struct topic_rule *rule,
+                       struct buf *list)
+{
+    const bool has_statistics = topic_rule_has_statistics(rule);
+    if (old->retention_ms > 0 && rule->retention_ms == 0 && !rule->keeps_all)
+        list_duration(list, "retention", old->retention_ms);
     if (old->keep > 0 && rule->keep == 0 && !rule->keeps_all)
-        buf_sayf(&lines, "%s'keep = %u'", lines.n > 0 ? " and " : "", old->keep);
-    if (old->statistics != TOPIC_STATISTICS_UNSAID && rule->statistics == TOPIC_STATISTICS_UNSAID &&
-        topic_rule_has_statistics(old) != topic_rule_has_statistics(rule))
-        buf_sayf(&lines, "%s'statistics = %s'", lines.n > 0 ? " and " : "",
-                 topic_rule_has_statistics(old) ? "yes" : "no");
-    if (topic_rule_has_statistics(rule) &&
-        ((old->readings_s > 0 && rule->readings_s == 0) ||
-         (old->statistics_s > 0 && rule->statistics == TOPIC_STATISTICS_UNSAID)))
-        buf_sayf(&lines, "%sthe time for statistics or readings", lines.n > 0 ? " and " : "");
-    if (old->has_sender && !rule->has_sender && !rule->lacks_sender)
-        buf_sayf(&lines, "%s'sender = yes'", lines.n > 0 ? " and " : "");
-    if (old->has_events && !rule->has_events && !rule->lacks_events)
-        buf_sayf(&lines, "%s'cloudevents = yes'", lines.n > 0 ? " and " : "");
+        buf_sayf(list, "%s'keep = %u'", list->n > 0 ? " and " : "", old->keep);
+    if (old->statistics_s > 0 && rule->statistics == TOPIC_STATISTICS_UNSAID)
+        list_duration(list, "statistics", old->statistics_s * UINT64_C(1000));
+    else if (old->statistics != TOPIC_STATISTICS_UNSAID &&
+             rule->statistics == TOPIC_STATISTICS_UNSAID &&
+             topic_rule_has_statistics(old) != has_statistics)
+        list_setting(list, "statistics", has_statistics ? STR("no") : STR("yes"));
+    if (old->readings_s > 0 && rule->readings_s == 0 && rule->statistics != TOPIC_STATISTICS_NO)
+        list_duration(list, "readings", old->readings_s * UINT64_C(1000));
     if (old->omits_lines && !rule->omits_lines && !rule->wants_lines)
-        buf_sayf(&lines, "%s'messages = no'", lines.n > 0 ? " and " : "");
-    if (lines.n > 0 && !is_overlap_taken(t, earlier, later))
+        list_setting(list, "messages", STR("no"));
+    if (old->time_field[0] && !rule->time_field[0])
+        list_setting(list, "time-field", str_of(old->time_field));
+    if (old->time_zone[0] && !rule->time_zone[0])
+        list_setting(list, "time-zone", str_of(old->time_zone));
+    if (old->stale_after_s > 0 && rule->stale_after_s == 0)
+        list_duration(list, "stale-after", old->stale_after_s * UINT64_C(1000));
+    list_cancelled_counters(old, rule, list);
+}
+
+static void
+advise_on_cancelled(const struct config *c, uint32_t earlier, uint32_t later)
+{
+    const struct config_topics *t   = &c->topics;
+    const struct topic_rule    *old = &t->rule[earlier], *rule = &t->rule[later];
+    struct buf                  list = {0};
+    if (!filter_overlaps(old->filter, rule->filter) || is_overlap_taken(t, earlier, later))
+        return;
+    if (!old->store && rule->store && !has_line(c, later, "store"))
+        list_setting(&list, "store", STR("no"));
+    if (rule->store)
+        list_cancelled_keeping(old, rule, &list);
+    if (old->expire_s > 0 && rule->expire_s == 0)
+        list_duration(&list, "expire", old->expire_s * UINT64_C(1000));
+    if (old->has_sender && !rule->has_sender && !rule->lacks_sender)
+        list_setting(&list, "sender", STR("yes"));
+    if (old->has_events && !rule->has_events && !rule->lacks_events)
+        list_setting(&list, "cloudevents", STR("yes"));
+    if (list.n > 0)
         tracef(
             TRACE_WARN,
             "[topic \"%.*s\"] cancels %.*s of [topic \"%.*s\"], because only the last section that "
             "matches a topic counts. Repeat that in the later section, or give it another value "
             "there ('keep = all' for no limit)",
-            STR_ARG(rule->filter), STR_ARG(buf_str(&lines)), STR_ARG(old->filter));
-    buf_fini(&lines);
+            STR_ARG(rule->filter), STR_ARG(buf_str(&list)), STR_ARG(old->filter));
+    buf_fini(&list);
 }
 
 static void
@@ -147,7 +228,7 @@ advise_on_rule(const struct config *c, uint32_t index)
                "section for each filter",
                STR_ARG(rule->filter));
     for (uint32_t later = index + 1; later < c->topics.count; later++) {
-        advise_on_cancelled(&c->topics, index, later);
+        advise_on_cancelled(c, index, later);
         if (!filter_covers(c->topics.rule[later].filter, rule->filter))
             continue;
         tracef(TRACE_WARN,
@@ -187,14 +268,94 @@ advise_on_hook(const struct config *c, const struct config_section *hook, struct
                hook->name, STR_ARG(c->topics.rule[last].filter));
 }
 
+static bool
+is_dropped_tag(const struct config *c, struct str key)
+{
+    for (struct str rest = str_of(c->influx_drop_tags), item;
+         rest.n > 0 && str_next_item(&rest, &item);)
+        if (str_eq(item, key))
+            return true;
+    return false;
+}
+
+/* Returns NULL, or why no line can get a topic that this filter below $influx/ matches.  Tags are
+ * sorted before they are percent-encoded, so the order of encoded keys says nothing. */
+static const char *
+find_point_problem(const struct config *c, struct str filter)
+{
+    enum { LEVELS_BEFORE_TAGS = 4 };
+    struct str last_key = STR("");
+    uint32_t   count    = 0;
+    for (size_t from = 0; from <= filter.n; count++) {
+        const struct str rest  = str_cut(filter, from, filter.n);
+        const struct str level = str_cut(rest, 0, str_index(rest, '/'));
+        const struct str key   = str_cut(level, 0, str_index(level, '='));
+        from += level.n + 1;
+        if (str_eq(level, STR("#")))
+            return NULL;
+        if (str_eq(level, STR("+")))
+            continue;
+        if (level.n == 0 || (key.n < level.n) != (count >= LEVELS_BEFORE_TAGS))
+            return "their topics are $influx/DATABASE/POLICY/MEASUREMENT/TAG=VALUE/..., where the "
+                   "policy is usually autogen";
+        if (count < LEVELS_BEFORE_TAGS || str_index(key, '%') < key.n)
+            continue;
+        if (is_dropped_tag(c, key))
+            return "influx-drop-tags removes one of its tags from each line. Leave that level out";
+        if (str_compare(last_key, key) >= 0)
+            return "the tags in a topic are sorted by their keys. Change the order of the levels";
+        last_key = key;
+    }
+    return count < LEVELS_BEFORE_TAGS
+               ? "their topics begin with $influx/DATABASE/POLICY/MEASUREMENT, where the policy is "
+                 "usually autogen. Add the missing levels, or /#"
+               : NULL;
+}
+
+void
+config_advise_on_point_topic(const struct config *c, const struct config_section *section,
+                             struct str filter)
+{
+    const char *problem =
+        str_starts(filter, STR(INFLUX_TOPIC_PREFIX)) ? find_point_problem(c, filter) : NULL;
+    if (problem)
+        tracef(TRACE_WARN, "[%s \"%s\"] cannot work: '%.*s' matches no points, because %s",
+               section->kind, section->name, STR_ARG(filter), problem);
+}
+
+/* The body of a point is an object with its fields, even if it has only one. */
+static void
+advise_on_whole_values(const struct config_section *section, struct str filter)
+{
+    for (const struct config_setting *s = section->setting;
+         s < section->setting + section->setting_count; s++)
+        if (section_kind_lists("when, until", str_of(s->name)) && strstr(s->value, "value()") &&
+            !strstr(s->value, "value('") && str_starts(filter, STR(INFLUX_TOPIC_PREFIX)))
+            tracef(TRACE_WARN,
+                   "[%s \"%s\"] cannot work: in %s, value() is NULL for the points of '%.*s'. Name "
+                   "the field, as in value('value')",
+                   section->kind, section->name, s->name, STR_ARG(filter));
+}
+
+/* Returns the filter of a line that may be a rule such as "a/# -> b/#". */
+static struct str
+cut_source_filter(const char *value)
+{
+    const char *arrow = strstr(value, " ->");
+    return arrow ? str_trim(str_cut(str_of(value), 0, (size_t)(arrow - value))) : str_of(value);
+}
+
 void
 config_advise_on_points(const struct config *c, const struct config_section *section)
 {
     for (uint32_t i = 0; i < section->setting_count; i++) {
-        const struct str filter = str_of(section->setting[i].value);
-        if (!section_kind_lists("topic, out", str_of(section->setting[i].name)) ||
-            filter_problem(filter))
+        const struct str name   = str_of(section->setting[i].name);
+        const struct str filter = cut_source_filter(section->setting[i].value);
+        if (!section_kind_lists("topic, out, device", name) || filter_problem(filter))
             continue;
+        config_advise_on_point_topic(c, section, filter);
+        if (str_eq(name, STR("topic")))
+            advise_on_whole_values(section, filter);
         for (uint32_t k = c->topics.count; k-- > 0;) {
             const struct topic_rule *rule = &c->topics.rule[k];
             if (rule->omits_lines && filter_overlaps(rule->filter, filter))
