@@ -83,6 +83,8 @@ struct range_visitor {
     /* Returns false for topics that the read can leave out.  Any thread may call it, but never
      * while another function of the visitor runs.  May be NULL. */
     bool (*wants_topic)(struct range_visitor *v, struct str topic);
+    /* The engine sets it before finish(), which cannot see the result yet, and never clears it. */
+    bool has_met_unreadable;
 };
 
 /* Begins a read with a copy of *range; done() follows in a later turn.

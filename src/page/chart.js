@@ -72,9 +72,9 @@ function asEnergy(track) {
 
 /** Returns the value and the remarks for a whole track. Only the average of a switch is a share of time. */
 function summarize(track) {
-  const {points, kind, unit, isBinary, words: [off, on], whole: {average, increase, integral, leaps, approximate, doubtful}} = track, {last} = points.at(-1);
+  const {points, kind, unit, isBinary, words: [off, on], whole: {average, increase, integral, leaps, ignored_readings: hasIgnored, approximate, doubtful}} = track, {last} = points.at(-1);
   const remark = (...parts) => [...parts, approximate && "approximate", doubtful && "doubtful"].filter(Boolean).join(" · ");
-  if (kind === "meter") return [`${rounded(increase)}${unit}`, remark("in total", leaps && `without ${many(leaps, "leap")}`)];
+  if (kind === "meter") return [`${rounded(increase)}${unit}`, remark("in total", leaps && `without ${many(leaps, "leap")}`, hasIgnored && "without odd readings")];
   if (kind === "state") return [last !== 0 ? on : off, remark(isBinary && average !== null && `${on.toLowerCase()} for ${Number((100 * average).toPrecision(3))} % of the time`)];
   const min = Math.min(...points.map(point => point.lowest)), max = Math.max(...points.map(point => point.highest)), [energyUnit, divisor] = energyUnitOf(track);
   const energy = /^ [kM]?W$/.test(unit) && integral !== null && `${rounded(integral / divisor)}${energyUnit} in total`;

@@ -496,11 +496,12 @@ explain_figures(const struct options *o, const struct view *all)
 {
     struct view series;
     double      leaps          = 0;
-    bool        is_approximate = false;
+    bool        is_approximate = false, has_ignored = false;
     int         doubt_count    = 0;
     for (struct str rest = view_items(view_get(all, "series")); next_object(&rest, &series);) {
         leaps += number_member(&series, "leaps");
         is_approximate |= view_get(&series, "approximate") != NULL;
+        has_ignored |= view_get(&series, "ignored_readings") != NULL;
         if (view_get(&series, "doubtful") && ++doubt_count <= DOUBTS_SHOWN)
             explain_doubt(o, &series);
     }
@@ -509,6 +510,11 @@ explain_figures(const struct options *o, const struct view *all)
     if (leaps > 0)
         cli_sayf(o, "the increase leaves out %.0f leap%s, as of a replaced meter\n", leaps,
                  leaps == 1 ? "" : "s");
+    if (has_ignored)
+        cli_sayf(o, "the increase leaves out readings that look wrong, such as a spike\n");
+    if (view_get(all, "cut_rows"))
+        cli_sayf(o, "left out a row whose single readings are gone, because --since or a rename "
+                    "divides it: begin at a whole hour in UTC\n");
     if (is_approximate)
         cli_sayf(o, "the figures are approximate, because some single readings are gone\n");
     if (has_number(all, "omitted"))

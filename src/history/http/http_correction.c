@@ -124,7 +124,7 @@ http_correction_read(struct conn *c, struct correction_read *r, struct str topic
         (struct series_fold){&r->tally, tally_sample, tally_sum, .on_clear = clear_tally,
                              .has_enough = q->need == NEEDS_MESSAGES ? has_a_reading : NULL};
     r->source  = source_new(q, q->need == NEEDS_ALL ? &r->chart.fold : &r->tallying);
-    r->visitor = (struct range_visitor){add_message, finish_read, r->visitor.done, NULL};
+    r->visitor = (struct range_visitor){add_message, finish_read, .done = r->visitor.done};
     const struct range range = source_range(r->source);
     return http_range_continue(c, &range, &r->visitor);
 }

@@ -76,7 +76,11 @@ wants_topic(struct range_visitor *v, struct str topic)
 static bool
 do_work(struct range_visitor *v)
 {
-    return influx_query_work(((struct http_query *)v)->query);
+    struct influx_query *query = ((struct http_query *)v)->query;
+    if (v->has_met_unreadable)
+        influx_query_note_unreadable(query);
+    v->has_met_unreadable = false;
+    return influx_query_work(query);
 }
 
 static void
@@ -472,7 +476,7 @@ begin_query(struct conn *c, struct http_conn *h, const struct http_request *http
         conn_may_publish_some(c, ALL_POINTS) && !conn_may_read_all(c, ALL_POINTS);
     request->room = &q->ticket.room;
 
-    *q = (struct http_query){{NULL, do_work, on_read, wants_topic},
+    *q = (struct http_query){{NULL, do_work, on_read, wants_topic, false},
                              {.start = start_query, .drop = drop_query},
                              influx_query_new(request),
                              .is_only_looking =

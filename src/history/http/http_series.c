@@ -158,6 +158,22 @@ refuse_size(struct conn *c, struct series_request *r)
     http_reply_problem(c, conn_state(c), 400, "bad_filter", detail);
 }
 
+/* Names the keys that say in JSON what is left out, since CSV has no room for them. */
+static void
+list_omissions(const struct series_request *r, struct buf *out)
+{
+    const struct {
+        const char *key;
+        bool        is_present;
+    } all[] = {{"leaps", r->figures && r->figures->has_leaps},
+               {"ignored_readings", r->figures && r->figures->has_ignored_readings},
+               {"cut_rows", r->chart.has_cut_rows},
+               {"unreadable", r->unreadable > 0}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        if (all[i].is_present)
+            buf_sayf(out, "%s%s", out->n > 0 ? ", " : "", all[i].key);
+}
+
 static void
 send_series(struct conn *c, struct series_request *r)
 {
@@ -169,6 +185,8 @@ send_series(struct conn *c, struct series_request *r)
     if (r->writer.format == SERIES_JSON) {
         if (omitted > 0)
             buf_sayf(&r->body, ",\"omitted\":%u", omitted);
+        if (r->chart.has_cut_rows)
+            render(&r->body, STR(",\"cut_rows\":true"));
         if (r->unreadable > 0)
             render_count(&r->body, "unreadable", r->unreadable);
         if (r->warning)
@@ -177,8 +195,9 @@ send_series(struct conn *c, struct series_request *r)
         render(&r->body, cursor);
         render(&r->body, STR("\"}\n"));
     }
-    struct http_header headers[6] = {
+    struct http_header headers[7] = {
         {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, chart_skipped(&r->chart))}}};
+    _Static_assert(sizeof headers / sizeof *headers <= HTTP_EXTRA_MAX, "a reply may have them all");
     uint32_t header_count = 1;
     if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
         headers[header_count++] = (struct http_header){STR("Hearsay-Cursor"), cursor};
@@ -193,6 +212,11 @@ send_series(struct conn *c, struct series_request *r)
     series_write_remedies(&r->writer, &remedies);
     if (remedies.n > 0)
         headers[header_count++] = (struct http_header){STR("Hearsay-Doubtful"), buf_str(&remedies)};
+    struct buf omissions = {0};
+    list_omissions(r, &omissions);
+    if (omissions.n > 0)
+        headers[header_count++] =
+            (struct http_header){STR("Hearsay-Left-Out"), buf_str(&omissions)};
     struct http_said said = {
         .status      = 200,
         .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
@@ -201,6 +225,7 @@ send_series(struct conn *c, struct series_request *r)
     };
     http_range_reply(c, &said, &r->body);
     buf_fini(&remedies);
+    buf_fini(&omissions);
 }
 
 /* ---- the reads ---- */
@@ -256,7 +281,7 @@ start_chart(struct query_ticket *t, struct conn *c)
     struct series_request *r = LIST_OF(t, struct series_request, ticket);
     clear_results(r);
     chart_begin(&r->chart, &r->query, &t->room);
-    r->visitor = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
+    r->visitor = (struct range_visitor){add_message, finish_read, .done = on_series_read};
     r->writer  = r->first_writer;
     r->warning = server_history_warning(conn_server(c));
     if (r->has_figures) {
@@ -338,7 +363,7 @@ start_search(struct conn *c, struct series_request *r)
     all.grid                = (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
     all.need                = NEEDS_POINTS;
     clear_results(r);
-    r->visitor = (struct range_visitor){add_message, finish_search, on_series_read, NULL};
+    r->visitor = (struct range_visitor){add_message, finish_search, .done = on_series_read};
     r->search  = (struct series_fold){r->spaced, note_sample, note_sum, .room = &r->ticket.room};
     r->source  = source_new(&all, &r->search);
     start_read(c, r, r->source);

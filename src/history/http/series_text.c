@@ -213,6 +213,8 @@ write_whole_range(const struct series_writer *w, const struct course *c, struct 
     buf_sayf(out, ",\"covered_ms\":%lld", c ? (long long)c->whole.covered_ms : 0);
     if (w->with[VALUE_INCREASE])
         buf_sayf(out, ",\"leaps\":%u", c ? c->leap_count : 0);
+    if (c && w->with[VALUE_INCREASE] && c->has_ignored_readings)
+        render(out, STR(",\"ignored_readings\":true"));
     if (c && c->is_approximate)
         render(out, STR(",\"approximate\":true"));
     if (c && w->with[VALUE_INCREASE] && c->counter != COUNTER_UNDECLARED)

@@ -295,6 +295,11 @@ on_sum(void *run, const struct feed *feed, const struct series_sum *sum)
 {
     struct influx_run    *r = run;
     struct influx_series *s = r->is_selected[sum->field] ? find_series(r, feed->leg.to) : NULL;
+    if (s && sum->kind == SUM_BARE && sum->values.count == 0 && r->window.from == -FAR_MS)
+        influx_warn(r, WARNING_CUT_ROWS,
+                    "the result leaves out a row of 5 minutes or of an hour, whose single readings "
+                    "are gone, because the start of the range or a rename divides it: begin the "
+                    "range at a whole hour in UTC");
     if (s) {
         bool counts = sum->values.count > 0 &&
                       (sum->kind == SUM_EXACT || judge_bare_row(r, s, sum)) &&

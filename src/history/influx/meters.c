@@ -55,6 +55,26 @@ warn_of_doubts(struct influx_run *r, const struct course *c)
 }
 
 static void
+warn_of_omissions(struct influx_run *r, const struct course *c)
+{
+    char time[WALL_TEXT_BYTES];
+    wall_text((struct wall){c->leap_ms}, time);
+    if (c->leap_count > 0)
+        influx_warn(r, WARNING_LEAPS,
+                    "the increase of %.*s leaves out %u leap%s, as of a replaced meter, most "
+                    "recently at %s: if the meter has really counted that, and never restarts, "
+                    "write increase(\"%.*s\", 'net')",
+                    STR_ARG(influx_shorten(c->topic)), c->leap_count, c->leap_count == 1 ? "" : "s",
+                    time, STR_ARG(influx_shorten(*r->figures->courses.field)));
+    wall_text((struct wall){c->ignored_ms}, time);
+    if (c->has_ignored_readings)
+        influx_warn(r, WARNING_IGNORED,
+                    "the increase of %.*s leaves out readings that look wrong, such as a spike, "
+                    "most recently at %s: check them, and the kind of counter",
+                    STR_ARG(influx_shorten(c->topic)), time);
+}
+
+static void
 add_steps(struct influx_run *r, const struct course *c, struct influx_cells *cells)
 {
     bool is_increase = r->figures->courses.wants_increase;
@@ -85,8 +105,10 @@ fold_course(struct influx_run *r, struct course *c)
     const struct influx_series *s = fold_use_series(r, c->topic);
     for (uint32_t i = 0; s && i < s->group_count; i++)
         add_steps(r, c, &s->group[i]->cells[r->figures_index / INPUT_SUBQUERY]);
-    if (s)
+    if (s) {
         warn_of_doubts(r, c);
+        warn_of_omissions(r, c);
+    }
 }
 
 struct influx_value

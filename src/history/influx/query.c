@@ -352,6 +352,15 @@ influx_query_wants_topic(struct influx_query *q, struct str topic)
            (!q->run->figures || series_figures_wants_topic(q->run->figures, topic));
 }
 
+void
+influx_query_note_unreadable(struct influx_query *q)
+{
+    if (q->run)
+        influx_warn(q->run, WARNING_UNREADABLE,
+                    "readings may be missing, because this broker cannot read some messages of "
+                    "this range: see 'hearsay status', or ask another broker");
+}
+
 struct buf *
 influx_query_answer(struct influx_query *q, const char **problem)
 {

@@ -76,6 +76,8 @@ const struct range *influx_query_next_read(struct influx_query *q);
 /* These two are the members of struct range_visitor. */
 bool influx_query_visit(struct influx_query *q, const struct entry *e);
 bool influx_query_wants_topic(struct influx_query *q, struct str topic);
+/* Makes the current statement warn that its read has passed over damaged messages. */
+void influx_query_note_unreadable(struct influx_query *q);
 
 /* Returns the remaining JSON of a complete query, whose memory the caller may take.  Returns NULL,
  * and sets *problem, if the request cannot be parsed. */

@@ -107,6 +107,8 @@ on_sum(void *chart, const struct feed *feed, const struct series_sum *sum)
         ((struct chart *)chart)->message_count += sum->values.count;
     else if (sum->values.count > 0)
         chart_add(chart, feed->leg.to, sum->field, sum->times.from, &sum->values);
+    else
+        ((struct chart *)chart)->has_cut_rows |= sum->kind == SUM_BARE;
 }
 
 static void
@@ -147,6 +149,8 @@ chart_clear(struct chart *c)
         mem_free((void *)(uintptr_t)c->named_field[i].name.p);
     c->topic_count = c->named_field_count = c->point_count = 0;
     c->message_count = c->value_count = c->fold.bytes = 0;
+
+    c->has_cut_rows = false;
 }
 
 /* Points do not count as messages. */

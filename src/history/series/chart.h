@@ -37,6 +37,7 @@ struct chart {
     uint32_t            topic_count, named_field_count, point_count;
     uint64_t            message_count, value_count;
     bool                has_too_many_topics;
+    bool                has_cut_rows; /* it has left out a bare row that reaches into the range */
 };
 
 /* Prepares a zeroed or used chart for the query.  `room` may be NULL. */

@@ -28,6 +28,7 @@ struct point {
     uint32_t run_index;
     bool     is_in_run, is_gradual;
     bool     is_suspect; /* the gain counts only if the days around make it plausible */
+    bool     is_overruled; /* a spike or a dropout of a restarting counter begins here */
 };
 
 /* An extra point at FAR_MS ends the list. */
@@ -240,6 +241,7 @@ count_restarting(struct points all)
             if (falls_further(p))
                 continue;
             struct point *back = find_dropout_end(all, p, peak, p->ms - begun_ms);
+            p->is_overruled    = back != NULL;
             begun_ms           = back ? begun_ms : p[-1].ms;
             p                  = back ? back : p;
             peak               = back ? peak : 0;
@@ -252,7 +254,8 @@ count_restarting(struct points all)
             !p->is_gradual && after->ms - p->ms <= DROPOUT_MS && after->value < peak + rise / 2;
         if (is_brief && peak > 0 && after->value >= peak && !falls_further(after) &&
             after[-1].value - p->value <= rise / LEAP_FACTOR) {
-            p = after - 1;
+            p->is_overruled = true;
+            p               = after - 1;
             continue;
         }
         p->is_suspect = is_brief;
@@ -290,6 +293,7 @@ counter_judge(const struct meter_runs *list, enum counter_kind kind)
     for (const struct point *p = all.at + 1; p < all.at + all.count; p++) {
         struct meter_verdict *v = &verdict[p->run_index];
         double gain             = kind == COUNTER_NET ? meter_add(p->value, -p[-1].value) : p->gain;
+        v->is_overruled |= p->is_overruled;
         if (p->is_suspect && (kind == COUNTER_LIFETIME ? is_leap : is_spike)(all, p))
             v->change = CHANGE_LEAP;
         else if (p->is_in_run)

@@ -31,7 +31,8 @@ double counter_find_hidden_peaks(const struct meter_run *run);
 
 /* The next two functions need a list in the order of time, which may have negative readings. */
 
-/* Like meter_judge(), but sets only the two increases of each verdict, and CHANGE_LEAP. */
+/* Like meter_judge(), but sets only the two increases of each verdict, CHANGE_LEAP, and
+ * `is_overruled`. */
 struct meter_verdict *counter_judge(const struct meter_runs *list, enum counter_kind kind);
 /* Returns the kind that the readings look like. */
 enum counter_kind counter_infer_kind(const struct meter_runs *list);

@@ -235,6 +235,43 @@ an_advance_between_two_devices_is_noted(void **state)
     }
 }
 
+/* Broken if an increase leaves out readings that may be real without noting it, or notes those
+ * that cannot change it. */
+static void
+ignored_readings_are_noted(void **state)
+{
+    static const struct {
+        const char *kind, *readings;
+        bool        is_noted;
+    } all[] = {
+        {"", "0 1 2 3 3 0 0 1400 0 0 1 2 3", true},
+        {"", "700 701 0 702 703", false},
+        {"restarting", "4 5 900 6 7", true},
+        {"restarting", "100 101 102 0 103 104", true},
+        {"restarting", "0 4 8 0 4 8", true},
+        {"restarting", "0 4 8 0 1 2", false},
+        {"lifetime", "700 701 99999 702 0 703 -1 704", false},
+        {"lifetime", "3 4 -2 -5", true},
+        {"lifetime", "-9 -8 -7", true},
+        {"net", "0 5 10", true},
+        {"net", "10 5 0", true},
+        {"net", "5 0 -5", false},
+        {"net", "0 0 0", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        for (int uses_rows = 0; uses_rows < 2; uses_rows++) {
+            struct meter_fixture m;
+            open_meter(&m, all[i].kind, YEAR, uses_rows);
+            add_text(&m, all[i].readings, 0, 30);
+            assert_true(course_fold(&m.set, m.course, 100));
+            if (m.course->has_ignored_readings != all[i].is_noted)
+                fail_msg("%s: %s", all[i].kind, all[i].readings);
+            mem_free(m.hour.runs.at);
+            courses_clear(&m.set);
+        }
+}
+
 static int64_t
 find_held_minutes(double value, int64_t pace_minutes, int64_t silent_minutes, int64_t stale_ms)
 {
@@ -283,6 +320,7 @@ main(void)
         cmocka_unit_test(days_add_up_to_weeks_and_years),
         cmocka_unit_test(nothing_counts_between_two_devices),
         cmocka_unit_test(an_advance_between_two_devices_is_noted),
+        cmocka_unit_test(ignored_readings_are_noted),
         cmocka_unit_test(a_value_may_be_held_for_too_long),
         cmocka_unit_test(a_declaration_names_fields),
     };

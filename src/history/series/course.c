@@ -271,6 +271,19 @@ scale_run(struct meter_run *run, double factor)
         *amount[i] = meter_scale(*amount[i], factor);
 }
 
+static bool
+is_usable(const struct course *c, double value)
+{
+    return c->counter == COUNTER_NET ? fabs(value) > 0 : value >= 0;
+}
+
+static void
+note_if_unusable(const struct courses *set, struct course *c, int64_t ms, double value)
+{
+    if (set->wants_increase && !is_usable(c, value) && !isnan(value) && span_has(set->range, ms))
+        c->unusable = span_hull(c->unusable, span_around(ms, 1));
+}
+
 static void
 add_run(struct courses *set, struct course *c, struct meter_run run)
 {
@@ -279,7 +292,8 @@ add_run(struct courses *set, struct course *c, struct meter_run run)
     run.device     = set->device;
     if (set->factor > 0)
         scale_run(&run, set->factor);
-    if (set->wants_increase && (c->counter == COUNTER_NET ? fabs(run.first) > 0 : run.first >= 0))
+    note_if_unusable(set, c, run.at.first_ms, run.first);
+    if (set->wants_increase && is_usable(c, run.first))
         meter_append(&c->runs, &run);
     set->item_count += c->runs.count - count;
 }
@@ -358,6 +372,8 @@ course_add_hour(struct courses *set, struct course *c, const struct figures *hou
                            hour->area,
                            hour->covered_ms,
                            .gap_count = (uint32_t)hour->values.count - 1});
+    note_if_unusable(set, c, hour->first_ms, hour->first);
+    note_if_unusable(set, c, hour->values.last_ms, hour->values.last);
     if (c->counter == COUNTER_NET)
         add_net_hour(set, c, hour);
     for (uint32_t i = 0; c->counter != COUNTER_NET && i < hour->runs.count; i++)
@@ -391,6 +407,7 @@ course_add_all(struct courses *set, struct course *to, const struct course *from
         add_hold(set, to, from->hold[i]);
     for (uint32_t i = 0; i < from->runs.count; i++)
         add_run(set, to, from->runs.at[i]);
+    to->unusable = span_hull(to->unusable, from->unusable);
     join_if_long(set, to);
 }
 
@@ -488,11 +505,46 @@ spread_verdict(struct pass *p, const struct meter_run *run, const struct meter_v
            (struct step_figures){.increase = v->run_increase});
 }
 
-/* Judges each device alone, so that nothing counts between two.  Returns the number of leaps. */
-static uint32_t
-fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
+static void
+note_ignored(struct course *c, int64_t ms)
 {
-    uint32_t leap_count = 0;
+    c->ignored_ms           = c->has_ignored_readings ? time_max(c->ignored_ms, ms) : ms;
+    c->has_ignored_readings = true;
+}
+
+static void
+note_omissions(struct course *c, const struct meter_run *run, const struct meter_verdict *v)
+{
+    uint32_t leap_count =
+        (c->counter == COUNTER_UNDECLARED ? run->leap_count : 0) + (v->change == CHANGE_LEAP);
+    if (v->is_overruled)
+        note_ignored(c, run->at.first_ms);
+    if (leap_count > 0 && v->change != CHANGE_DETOUR) {
+        c->leap_count += leap_count;
+        c->leap_ms = run->at.first_ms;
+    }
+}
+
+/* Between two usable readings, an unusable one changes no total. */
+static void
+note_unusable_ends(struct course *c)
+{
+    const struct meter_runs *list = &c->runs;
+    if (span_is_empty(c->unusable))
+        return;
+    if (list->count == 0 ? c->counter != COUNTER_NET
+                         : c->unusable.until - 1 > list->at[list->count - 1].at.last_ms)
+        note_ignored(c, c->unusable.until - 1);
+    else if (list->count > 0 && c->unusable.from < list->at->at.first_ms)
+        note_ignored(c, c->unusable.from);
+}
+
+/* Judges each device alone, so that nothing counts between two.  `noting` gets what the increase
+ * leaves out, and may be NULL. */
+static void
+fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p,
+          struct course *noting)
+{
     for (uint32_t end = 0; end < all->count;) {
         struct meter_runs own = {.at = all->at + end};
         for (; end < all->count && all->at[end].device == own.at->device; end++)
@@ -500,16 +552,14 @@ fold_runs(const struct meter_runs *all, enum counter_kind kind, struct pass p)
         struct meter_verdict *verdict = judge_runs(&own, kind);
         for (uint32_t i = 0; i < own.count; i++) {
             const struct meter_run *run = &own.at[i];
+            if (noting && span_has(p.times, run->at.first_ms))
+                note_omissions(noting, run, &verdict[i]);
             if (verdict[i].change == CHANGE_DETOUR)
                 continue;
             spread_verdict(&p, run, &verdict[i]);
-            if (span_has(p.times, run->at.first_ms))
-                leap_count += (kind == COUNTER_UNDECLARED ? run->leap_count : 0) +
-                              (verdict[i].change == CHANGE_LEAP);
         }
         mem_free(verdict);
     }
-    return leap_count;
 }
 
 /* Returns true if the device of this run is declared to restart, or has done so before. */
@@ -589,7 +639,7 @@ fold_likely_kind(struct course *c, struct span times)
         }
     }
     c->likely_counter = counter_infer_kind(&all);
-    (void)fold_runs(&all, c->likely_counter, (struct pass){&whole, &whole, times});
+    fold_runs(&all, c->likely_counter, (struct pass){&whole, &whole, times}, NULL);
     c->likely_increase = whole.increase;
     mem_free(all.at);
 }
@@ -614,7 +664,8 @@ course_fold(struct courses *set, struct course *c, uint32_t steps_max)
         return true;
     struct pass pass = {c->step, c->step + c->step_count - 1, times};
     drop_overlaps(set, &c->runs);
-    c->leap_count = fold_runs(&c->runs, c->counter, pass);
+    fold_runs(&c->runs, c->counter, pass, c);
+    note_unusable_ends(c);
     if (set->wants_increase && c->counter == COUNTER_UNDECLARED)
         fold_likely_kind(c, times);
     pass.times.until = time_min(times.until, set->now_ms);

@@ -52,6 +52,7 @@ struct course {
     struct hold      *hold;
     uint32_t          hold_count, hold_cap, joined_count; /* the items after the last joining */
     struct meter_runs runs;
+    struct span       unusable; /* has the readings that no run takes: 0 if net, or else negative */
 
     /* course_fold() sets these.  The steps are consecutive, and begin with the first value. */
     struct step_figures *step, whole;
@@ -62,6 +63,11 @@ struct course {
     /* The advances between devices, which the increase leaves out, and the time of the last one. */
     double  left_out_increase;
     int64_t left_out_ms;
+    /* The increase leaves out readings that would change it if they were real: a spike, unless the
+     * kind rules that out; a restarting counter's dropout; or unusable ones at an end of the data.
+     */
+    bool    has_ignored_readings;
+    int64_t ignored_ms, leap_ms; /* the times of the last such reading, and of the last leap */
 };
 
 /* Zero it, and set the first group of members. */

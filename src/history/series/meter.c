@@ -402,6 +402,8 @@ judge_changes(struct trial *t, const struct buf *days, struct meter_verdict *ver
         uint32_t back = before == i - 1 ? find_wrong_zero(t, i) : 0;
         if (back == 0)
             back = find_detour(t, &habit, t->run[before].last, i);
+        if (back > 0)
+            verdict[i].is_overruled = t->run[i].first > t->run[before].last;
         while (i < back)
             verdict[i++].change = CHANGE_DETOUR;
         if (back == 0) {

@@ -75,6 +75,9 @@ struct meter_verdict {
     double             noise;      /* the size of the noise that the fall is evidence of, or 0 */
     double             debt;       /* the fall, if the meter has to make up for it */
     double increase, run_increase; /* the gain and the run's rise, less the debts that they repay */
+    /* The rule ignores the run, although the meter may have counted up to it, or restarted there.
+     */
+    bool is_overruled;
 };
 
 /* If a member were left out, gcc would first clear the struct with a slow instruction. */

@@ -179,5 +179,7 @@ series_figures_fold(struct series_figures *f, struct chart *points)
     for (uint32_t i = 0; i < c->step_count && !points->fold.is_stopped; i++)
         chart_add(points, c->topic, c->field, c->step[i].start_ms, &(struct summary){0});
     f->is_approximate |= c->is_approximate;
+    f->has_leaps |= c->leap_count > 0;
+    f->has_ignored_readings |= c->has_ignored_readings;
     return false;
 }

@@ -23,6 +23,7 @@ struct series_figures {
     size_t                fold_at;
     uint32_t              omitted_count; /* of the silent series for which the answer has no room */
     bool                  is_approximate; /* one of the folded courses is */
+    bool                  has_leaps, has_ignored_readings; /* likewise */
 };
 
 /* Borrows what the query borrows.  Takes over the reference to the rules. */

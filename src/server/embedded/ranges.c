@@ -124,6 +124,7 @@ advance_walk(struct range_job *job, struct store_walk *w)
     result->err                 = store_walk_step(reader, w, on_message, job);
     if (w->unreadable > result->unreadable) /* both walks meet the same rows */
         result->unreadable = w->unreadable;
+    job->visitor->has_met_unreadable |= w->unreadable > 0;
     /* An ordinary read finds out which batch is damaged. */
     const struct read row = {.start     = READ_AT_LSN,
                              .lsn       = w->unreadable_lsn,
