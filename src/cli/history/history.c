@@ -473,21 +473,41 @@ explain_doubt(const struct options *o, const struct view *series)
     buf_fini(&kind);
 }
 
-/* The library does not show the header that has the warning beside CSV.  The JSON for an empty
- * range has it, too.  The table is complete, so a failure of this request is no error. */
 static void
-fetch_warning(struct hearsay *h, const struct options *o)
+explain_cut_rows(const struct options *o, const struct view *all)
 {
-    const struct hearsay_pair empty[] = {{"since", "0"}, {"until", "0"}, {"early", "1"}};
-    struct buf                path    = {0};
-    struct view               all;
-    const char               *body;
-    size_t                    bytes;
+    if (view_get(all, "cut_rows"))
+        cli_sayf(o, "left out a row whose single readings are gone, because --since or a rename "
+                    "divides it: begin at a whole hour in UTC\n");
+}
+
+/* The library does not show the headers that say what CSV leaves out.  The JSON for the same range
+ * says that, too, and in a single step it needs few single readings.  The table is complete, so
+ * neither a failure of this request nor its answer is an error. */
+static void
+fetch_warning(struct hearsay *h, const struct options *o, const struct query *csv)
+{
+    struct query q    = {0};
+    struct buf   path = {0};
+    struct view  all;
+    const char  *body;
+    size_t       bytes;
+    uint64_t     unreadable;
+    for (size_t i = 0; i < csv->count; i++) {
+        const char *name = csv->param[i].name;
+        if (!strcmp(name, "field") || !strcmp(name, "tz") || !strcmp(name, "since") ||
+            !strcmp(name, "until") || !strcmp(name, "early"))
+            add_parameter(&q, name, csv->param[i].value);
+    }
+    add_parameter(&q, "step", "36500d");
     buf_sayf(&path, "/series/%s%c", options_value(o, "topic")->text[0], '\0');
-    if (hearsay_get(h, (const char *)path.p, empty, sizeof empty / sizeof *empty, &body, &bytes) ==
-            HEARSAY_OK &&
-        view_open(&all, (struct str){(const uint8_t *)body, bytes}))
+    if (hearsay_get(h, (const char *)path.p, q.param, q.count, &body, &bytes) == HEARSAY_OK &&
+        view_open(&all, (struct str){(const uint8_t *)body, bytes})) {
         history_show_warning(o, &all);
+        explain_cut_rows(o, &all);
+        if (str_to_u64(view_raw(&all, "unreadable"), &unreadable))
+            (void)range_report_unreadable(NAME, unreadable);
+    }
     buf_fini(&path);
 }
 
@@ -512,9 +532,6 @@ explain_figures(const struct options *o, const struct view *all)
                  leaps == 1 ? "" : "s");
     if (has_ignored)
         cli_sayf(o, "the increase leaves out readings that look wrong, such as a spike\n");
-    if (view_get(all, "cut_rows"))
-        cli_sayf(o, "left out a row whose single readings are gone, because --since or a rename "
-                    "divides it: begin at a whole hour in UTC\n");
     if (is_approximate)
         cli_sayf(o, "the figures are approximate, because some single readings are gone\n");
     if (has_number(all, "omitted"))
@@ -611,6 +628,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
     int code = cli_finish(NAME);
     history_show_warning(o, &all);
     explain_missing(o, &all);
+    explain_cut_rows(o, &all);
     explain_figures(o, &all);
     if (code == EXIT_OK && str_to_u64(view_raw(&all, "unreadable"), &unreadable))
         return range_report_unreadable(NAME, unreadable);
@@ -654,7 +672,7 @@ cli_history(int argc, char **argv)
     if (code == EXIT_OK && !is_list)
         code = query.is_json || is_csv(&o) ? print_unchanged(answer) : print_series(h, &o, answer);
     if (code == EXIT_OK && !is_list && is_csv(&o)) {
-        fetch_warning(h, &o);
+        fetch_warning(h, &o, &query);
         code = explain_csv(h, &o, query);
     }
     if (code == EXIT_OK && !is_list)

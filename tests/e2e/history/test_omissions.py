@@ -51,6 +51,9 @@ def test_a_divided_row_is_named(cluster: Cluster) -> None:
     assert series(broker, "t", f"since={iso(START + 100)}&step=1d")["cut_rows"]
     assert left_out(broker, f"t?since={iso(START + 100)}&step=1d") == "cut_rows"
     assert left_out(broker, f"t?since={iso(START)}&step=1d") is None
+    for form in [], ["--csv"]:
+        done = broker.cli("history", "--topic", "t", "--since", iso(START + 100), *form)
+        assert done.returncode == 0 and done.stderr.count("left out a row") == 1, done
 
 
 def test_a_damaged_message_is_named(broker: Broker) -> None:
@@ -62,6 +65,8 @@ def test_a_damaged_message_is_named(broker: Broker) -> None:
         db.execute("UPDATE messages SET body = x'3939' WHERE body = x'32'")
     assert "cannot read some messages" in warnings(broker.start(), "SELECT sum(value) FROM t")
     assert left_out(broker, "t?step=1d") == "unreadable"
+    done = broker.cli("history", "--topic", "t", "--csv")
+    assert done.returncode == 0 and "cannot read 1 message" in done.stderr, done
 
 
 def check(folder: pathlib.Path, text: str) -> str:

@@ -26,5 +26,8 @@ def test_the_last_point_wins(cluster: Cluster, tmp_path: pathlib.Path, messages:
         wait_for(lambda: select(broker, "SELECT early, v FROM m") == [[OLD, 1, -1]], 30, "the last point")
         settle(broker)
         assert select(broker, "SELECT count(v), sum(v) FROM m") == [[0, 1, -1]]
-    exported = first.cli("export", "--history", "--topic", "$influx/#", "--quiet").stdout
+    hours = [OLD + 3600, OLD + 7200]
+    write(first, "".join(f"other v={i} {hours[i % 2]}\n" for i in range(4)))
+    assert select(first, "SELECT v FROM other") == [[hours[0], 2], [hours[1], 3]]
+    exported = first.cli("export", "--history", "--topic", "$influx/+/+/m", "--quiet").stdout
     assert [line.split(",")[3] for line in exported.splitlines()[1:]] == ["1", "-1"]
