@@ -49,6 +49,7 @@ history_render_status(const struct conn *asker, struct buf *out)
     render_count(out, "refused", r.status.refused);
     render_count(out, "hole_hours", r.hole_hours);
     render_count(out, "hole_messages", r.status.hole_messages);
+    render_count(out, "outdated_hours", r.status.outdated_hours);
     render_count(out, "readings_bytes", r.status.block_bytes);
     render_count(out, "readings_days", r.status.readings_days);
     if (r.status.readings_topics[0] != '\0')

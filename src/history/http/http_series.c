@@ -44,6 +44,7 @@ struct series_request {
     struct buf             body, cursor; /* the latter is that of the first read */
     uint64_t               unreadable;
     const char            *warning; /* of missing readings when the chart began, or NULL */
+    char                   outdated_warning[OUTDATED_WARNING_BYTES];
 };
 
 /* ---- steps ---- */
@@ -180,6 +181,10 @@ send_series(struct conn *c, struct series_request *r)
     struct str cursor = buf_str(&r->cursor);
     uint8_t    digits[DIGITS_U64_MAX], omitted_digits[DIGITS_U64_MAX];
     uint32_t   omitted = r->figures ? r->figures->omitted_count : 0;
+    if (!r->warning && !span_is_empty(r->chart.fold.outdated)) {
+        series_explain_outdated(r->chart.fold.outdated, r->outdated_warning);
+        r->warning = r->outdated_warning;
+    }
     if (r->chart.fold.has_met_damage)
         r->warning = DAMAGE_WARNING;
     if (r->writer.format == SERIES_JSON) {

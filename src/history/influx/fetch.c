@@ -174,6 +174,11 @@ end_read(struct influx_run *r)
     influx_hold_memory(r); /* the source may have stopped for lack of room */
     if (r->fold.has_met_damage)
         influx_warn(r, WARNING_MISSING, DAMAGE_WARNING);
+    if (!span_is_empty(r->fold.outdated) && !influx_is_deletion(r->statement)) {
+        struct influx_shared *shared = r->query->shared;
+        shared->outdated             = span_hull(shared->outdated, r->fold.outdated);
+        series_explain_outdated(shared->outdated, shared->warning[WARNING_OUTDATED]);
+    }
     if (planner_trusts_probe(&r->source->query, r->source->renames) && has_probed_enough(r))
         r->stage = STAGE_WRITE;
     if (r->source->query.need == NEEDS_NAMES) { /* the next stage judges topics in another way */

@@ -400,6 +400,7 @@ struct influx_run {
 
 enum influx_warning {
     WARNING_MISSING,
+    WARNING_OUTDATED,
     WARNING_TAG,
     WARNING_ROWS,
     WARNING_POLICY,
@@ -423,6 +424,7 @@ enum influx_warning {
 /* The state that a statement shares with its subqueries. */
 struct influx_shared {
     char        problem[INFLUX_PROBLEM_BYTES], warning[WARNING_COUNT][INFLUX_PROBLEM_BYTES];
+    struct span outdated;      /* of all reads so far */
     size_t      answer_from;   /* where its unsent part of the answer begins */
     const char *open_brackets; /* closes the part that has been sent, or is NULL */
     struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];

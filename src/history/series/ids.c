@@ -73,6 +73,18 @@ ids_meet(const struct ids *set, struct id_range r)
            begins_by(set, find_range(set, r.stream, r.first), r.stream, r.last);
 }
 
+struct id_range
+ids_hull(const struct ids *set, struct id_range r)
+{
+    if (!ids_meet(set, r))
+        return (struct id_range){r.stream, 1, 0};
+    const size_t           end   = find_range(set, r.stream, r.last);
+    const struct id_range *first = &set->at[find_range(set, r.stream, r.first)];
+    const struct id_range *last  = &set->at[end - !begins_by(set, end, r.stream, r.last)];
+    return (struct id_range){r.stream, first->first > r.first ? first->first : r.first,
+                             last->last < r.last ? last->last : r.last};
+}
+
 uint64_t
 ids_size(const struct ids *set)
 {

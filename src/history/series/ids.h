@@ -38,6 +38,8 @@ uint64_t ids_size(const struct ids *set);
 void     ids_unite(struct ids *set, const struct ids *other);
 void     ids_subtract(struct ids *set, const struct ids *other);
 void     ids_intersect(struct ids *set, const struct ids *other);
+/* Returns the shortest range with all ids that both the set and `r` have.  It may be empty. */
+struct id_range ids_hull(const struct ids *set, struct id_range r);
 /* Adds the ids between the ranges of each stream, so that one range for each stream is left. */
 void ids_coarsen(struct ids *set);
 /* Frees the memory, and leaves the empty set. */

@@ -163,7 +163,13 @@ struct series_fold {
     size_t             bytes, source_bytes; /* that the request and its source hold */
     bool               is_stopped;          /* by the fold itself, or for lack of room */
     bool               has_met_damage; /* the statistics could not be read, or are being salvaged */
+    struct span        outdated;       /* includes the hours that it has got from outdated rows */
 };
+
+enum { OUTDATED_WARNING_BYTES = 320 };
+
+/* Writes the warning for a fold's `outdated`, which must not be empty. */
+void series_explain_outdated(struct span times, char text[OUTDATED_WARNING_BYTES]);
 
 /* Call it when one of the two counts of bytes has grown. */
 static inline void

@@ -52,6 +52,9 @@ struct statistics_status {
     int64_t     counted_ms;      /* the time of the message that was counted last */
     struct span hole;            /* the times of the bare rows that peers may have; may be empty */
     uint64_t    hole_serial;     /* rises when the hole grows, and when changes are undone */
+    struct span unsure;          /* the part of the hole in which it has missed messages */
+    struct span outdated;        /* the times of the marks of history/store/outdated.h */
+    uint64_t    outdated_hours;  /* their number; each series counts by itself */
     struct span unsent;          /* the times of imported rows that no peer has fetched yet */
     struct span damaged;         /* the times of damaged blocks whose readings are not back */
     uint32_t    kept_file_count; /* damaged files that could not be read completely */

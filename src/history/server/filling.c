@@ -10,7 +10,8 @@
  * again.
  *
  * The hole ends after a pass from a peer that has no hole there itself, or after one from each
- * member.  docs/internals/PEER.md has the bytes of the frames. */
+ * member.  Outdated rows (history/store/outdated.h) stay in the hole until each member has answered
+ * without being unsure of them.  docs/internals/PEER.md has the bytes of the frames. */
 #include "history/server/statistician_private.h"
 
 #include "base/mem.h"
@@ -39,6 +40,9 @@ enum {
 
 /* These numbers are part of the peer protocol. */
 enum frame_type { QUESTION, ROWS, ROWS_WITH_HOLE, NOT_YET, NO_STATISTICS };
+
+/* Stands in a question where an answer has its page.  Releases up to 0.5.0 ignore it. */
+#define WANTS_NOTES "n"
 
 /* A question and its answer have the same form. */
 struct exchange {
@@ -81,6 +85,8 @@ struct filling {
     struct exchange question; /* the last one */
     struct span     touched, again;
     bool            peer_has_all; /* the peer had no hole at any page of this pass */
+    bool            peer_has_notes, peer_keeps_all; /* the latter: its `statistics` is no shorter */
+    struct span     peer_unsure;                    /* in any page of this pass */
 };
 
 /* ---- bytes ---- */
@@ -207,12 +213,16 @@ run_answer(struct statistics_job *job, struct statistics *st)
     if (e->place.part ==
         PAGES_START) /* the asker cannot know the times of readings that it has missed */
         e->times = statistics_add_late_times(st, e->times);
-    bool has_all = !span_meets(status.hole, e->times) && job->settings.keep_ms >= e->keep_ms;
-    e->type      = has_all ? ROWS : ROWS_WITH_HOLE;
+    bool has_notes = str_starts(buf_str(&e->page), STR(WANTS_NOTES));
+    bool has_all   = !span_meets(status.hole, e->times) && job->settings.keep_ms >= e->keep_ms &&
+                   (has_notes || !span_meets(status.outdated, e->times));
+    e->type    = has_all ? ROWS : ROWS_WITH_HOLE;
+    e->keep_ms = has_notes ? job->settings.keep_ms : e->keep_ms;
     buf_reset(&e->page);
     if (!vector_covers(statistics_cursor(st), &e->cursor) ||
         status.noted_deletions != e->deletions_version ||
-        statistics_write_page(st, e->times, &e->place, PAGE_BYTES, &e->page) != ERR_OK) {
+        (has_notes ? statistics_write_noted_page : statistics_write_page)(
+            st, e->times, &e->place, PAGE_BYTES, &e->page) != ERR_OK) {
         e->type = NOT_YET;
         buf_reset(&e->page);
     }
@@ -234,11 +244,21 @@ on_answered(struct statistics_job *job, struct server *s)
     free_received(s->statistician->filling, r);
 }
 
+/* Until it has fetched the missed readings, a broker does not know which of its rows lack them. */
+static bool
+is_finding_outdated_rows(const struct server *s)
+{
+    const struct statistics_status *status = &s->statistician->status;
+    return !span_is_empty(status->unsure) && status->hole_messages > 0 &&
+           fetching_state(s) == EXCHANGE_BUSY && !statistician_is_paused(s);
+}
+
 static void
 answer_question(struct server *s, struct received *r)
 {
-    if (!statistician_is_on(s)) {
-        r->frame.type = NO_STATISTICS;
+    if (!statistician_is_on(s) || is_finding_outdated_rows(s)) {
+        r->frame.type = statistician_is_on(s) ? NOT_YET : NO_STATISTICS;
+        buf_reset(&r->frame.page);
         on_answered(&r->job, s);
         return;
     }
@@ -255,6 +275,10 @@ struct shrink_job {
     uint64_t              serial;
     struct span           rest;
     struct page_place     place; /* at PAGES_END, `rest` is the whole answer */
+    /* Only at PAGES_END. */
+    struct span vouched; /* by the peer */
+    struct span unasked; /* the times of which the outdated ones stay in the hole */
+    bool        ends_unsure;
 };
 
 static void
@@ -263,6 +287,11 @@ run_shrink(struct statistics_job *job, struct statistics *st)
     struct shrink_job *j = (struct shrink_job *)job;
     if (j->place.part != PAGES_END)
         j->rest = span_hull(j->rest, statistics_hole_after(st, &j->place));
+    else
+        statistics_end_pass(st, j->serial, j->vouched);
+    if (j->ends_unsure)
+        statistics_end_unsure(st, j->serial);
+    j->rest = span_hull(j->rest, span_common(j->unasked, statistics_status(st).outdated));
     statistics_shrink_hole(st, j->serial, j->rest);
     if (j->place.part == PAGES_END)
         (void)statistics_commit(st);
@@ -279,13 +308,11 @@ on_shrunk(struct statistics_job *job, struct server *s)
 }
 
 static void
-shrink_hole(struct server *s, struct span rest)
+shrink_hole(struct server *s, struct shrink_job *j)
 {
-    struct filling    *f = s->statistician->filling;
-    struct shrink_job *j = mem_new(sizeof *j);
+    struct filling *f    = s->statistician->filling;
     j->job               = (struct statistics_job){.run = run_shrink, .done = on_shrunk};
     j->serial            = f->hole_serial;
-    j->rest              = rest;
     j->place             = f->question.place;
     f->state             = PASS_MERGING;
     statistician_submit(s, &j->job);
@@ -306,16 +333,25 @@ give_up_pass(struct server *s, uint64_t retry_ms)
 static void
 continue_pass(struct server *s)
 {
-    struct filling *f    = s->statistician->filling;
-    struct span     rest = f->again;
+    struct filling    *f      = s->statistician->filling;
+    struct source     *source = &f->source[f->current];
+    struct shrink_job *j      = mem_new(sizeof *j);
     if (f->question.place.part == PAGES_END) {
-        f->source[f->current].rest      = f->again;
-        f->source[f->current].was_asked = true;
-        f->source[f->current].retry_at  = mono_after(server_now(s), AGAIN_MS);
+        const struct span unsure = span_common(f->peer_unsure, f->question.times);
+        bool              vouches =
+            f->peer_has_notes ? f->peer_keeps_all && span_is_empty(unsure) : f->peer_has_all;
+        source->rest = span_hull(f->again, span_common(unsure, s->statistician->status.outdated));
+        source->was_asked = true;
+        source->retry_at  = mono_after(server_now(s), AGAIN_MS);
+        j->vouched        = vouches ? f->question.times : SPAN_NONE;
+        j->ends_unsure    = true;
+        for (uint32_t i = 0; !vouches && i < f->source_count; i++)
+            j->ends_unsure &= f->source[i].was_asked;
     }
-    for (uint32_t i = 0; !f->peer_has_all && i < f->source_count; i++)
-        rest = span_hull(rest, f->source[i].rest);
-    shrink_hole(s, rest);
+    for (uint32_t i = 0; i < f->source_count; i++)
+        j->unasked = span_hull(j->unasked, f->source[i].rest);
+    j->rest = f->peer_has_all ? f->again : span_hull(f->again, j->unasked);
+    shrink_hole(s, j);
 }
 
 static void
@@ -325,6 +361,8 @@ on_page_merged(struct merge *m, struct server *s)
     if (m->err != ERR_OK || s->life == LIFE_CLOSED) {
         give_up_pass(s, AGAIN_MS);
     } else {
+        f->peer_has_notes = m->result.has_notes;
+        f->peer_unsure    = span_hull(f->peer_unsure, m->result.unsure);
         if (!vector_covers(&m->needed, &s->statistician->cursor))
             f->again = span_hull(
                 f->again, span_common(span_common(f->touched, m->result.times), f->question.times));
@@ -359,6 +397,7 @@ merge_answer(struct server *s, struct exchange *answer)
     answer->cursor    = (struct vector){0};
     lower_to_reachable(s, &m->needed);
     f->peer_has_all &= answer->type == ROWS;
+    f->peer_keeps_all = answer->keep_ms >= f->question.keep_ms;
     f->question.times = span_hull(f->question.times, answer->times);
     f->question.place = answer->place;
     f->state          = PASS_MERGING;
@@ -437,6 +476,8 @@ begin_pass(struct server *s)
     if (f->state == PASS_IDLE)
         return;
     f->touched = f->again = SPAN_NONE;
+    f->peer_unsure        = SPAN_NONE;
+    f->peer_has_notes     = false;
     f->peer_has_all       = true;
     f->question.times     = f->source[f->current].rest;
     f->question.place     = (struct page_place){0};
@@ -539,6 +580,7 @@ filling_new(void)
 {
     struct filling *f = mem_new(sizeof *f);
     list_init(&f->received);
+    buf_sayf(&f->question.page, WANTS_NOTES);
     return f;
 }
 

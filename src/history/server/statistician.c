@@ -159,6 +159,7 @@ current_settings(const struct server *s)
                                         .spare_bytes = find_spare_bytes(s),
                                         .nonce       = server_nonce(s),
                                         .is_refilling    = s->statistician->history.is_refilling,
+                                        .is_alone        = !server_has_others(s),
                                         .shrinks_at_once = statistician_shrinks_at_once(s),
                                         .rules           = s->statistician->rules,
                                         .deletions =
@@ -373,7 +374,9 @@ run_merge(struct statistics_job *job, struct statistics *st)
     if (!vector_covers(statistics_cursor(st), &m->needed) ||
         (!is_import && m->deletions_version != statistics_status(st).noted_deletions))
         return;
-    m->err = statistics_merge_page(st, buf_str(&m->page), m->ties, &m->result);
+    m->err = is_import && page_has_notes(buf_str(&m->page))
+                 ? ERR_PROTO
+                 : statistics_merge_page(st, buf_str(&m->page), m->ties, &m->result);
     if (m->err != ERR_OK || !is_import)
         return;
     statistics_set_unsent(st, span_hull(statistics_status(st).unsent, m->result.times));
@@ -711,7 +714,7 @@ server_history_warning(const struct server *s)
         return NULL;
     if (may_need_backup(s))
         return DAMAGE_WARNING;
-    if (awaits_readings(s) || x->history.is_refilling ||
+    if (awaits_readings(s) || x->history.is_refilling || !span_is_empty(x->status.unsure) ||
         (x->status.kept_file_count > 0 && !span_is_empty(x->status.hole)))
         return "readings may be missing, because this broker has not fetched them from the others "
                "yet: ask again when 'hearsay status' shows the statistics as ok";

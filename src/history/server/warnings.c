@@ -130,6 +130,15 @@ name_missing_readings(const struct server *s, struct buf *text)
                  "older backups",
                  choose_joint(text), from, until);
     }
+    if (!span_is_empty(status->outdated)) {
+        char outdated[OUTDATED_WARNING_BYTES];
+        series_explain_outdated(status->outdated, outdated);
+        buf_sayf(
+            text,
+            "%s%s. Queries warn of each such hour. Start any broker that is missing, or import "
+            "or delete these hours as a whole",
+            choose_joint(text), outdated);
+    }
     if (server_has_others(s) && status->hole_messages > 0 && fetching_state(s) == EXCHANGE_DONE)
         buf_sayf(
             text,

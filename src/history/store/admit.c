@@ -1,9 +1,9 @@
 #include "history/store/admit.h"
 
-#include "base/hash.h"
 #include "core/types/types_text.h"
 #include "history/store/field_types.h"
 #include "history/store/kinds.h"
+#include "history/store/outdated.h"
 
 enum verdict {
     ADMITTED,
@@ -23,35 +23,11 @@ enum verdict {
 static bool
 is_bare(struct statistics *st, struct kept_topic *t, int64_t ms)
 {
-    struct scan scan    = {.times = span_around(ms, HOUR_MS)};
-    int64_t     lacking = 0;
-    for (struct kept_series *s = t->messages.next; s; s = s->next)
-        if (!repair_is_due_for(s, scan.times))
-            lacking += (int64_t)rows_get(st, HOURS, s, time_index(ms, HOUR_MS)).count;
-    while (lacking > 0 && scan_next(st, t, &scan))
-        for (size_t i = 0; i < scan.samples.count; i++)
-            for (uint32_t k = 0; k < scan.samples.at[i].count; k++)
-                lacking -= reading_is_number(&scan.samples.at[i].reading[k]);
-    if (lacking <= 0 && !t->stale)
-        t->whole_hour_end_ms = scan.times.until;
-    scan_fini(&scan);
-    return lacking > 0;
-}
-
-/* The topic remembers only one whole hour, but the lines of a request may alternate between hours,
- * and each check decodes blocks.  So `whole_hours` has the others, by their hashes. */
-static bool
-is_bare_in_offer(struct statistics *st, struct map *whole_hours, struct kept_topic *t, int64_t ms)
-{
-    const int64_t key[] = {t->messages.id, span_around(ms, HOUR_MS).until};
-    if (ms >= st->state.closed_until_ms || t->whole_hour_end_ms == key[1])
+    if (ms >= st->state.closed_until_ms || !outdated_check_rows(st, t, ms))
         return false;
-    const uint64_t hash = hash64((struct str){(const uint8_t *)key, sizeof key});
-    if (map_get(whole_hours, hash))
-        return false;
-    if (is_bare(st, t, ms))
-        return true;
-    map_add(whole_hours, hash, t);
+    for (const struct kept_series *s = t->messages.next; s; s = s->next)
+        if (s->is_bare && !repair_is_due_for(s, span_around(ms, HOUR_MS)))
+            return true;
     return false;
 }
 
@@ -105,7 +81,7 @@ reserve_texts(struct statistics *st, struct kept_topic *t, const struct offered_
 }
 
 static enum verdict
-admit_point(struct statistics *st, struct map *whole_hours, const struct offered_point *p)
+admit_point(struct statistics *st, const struct offered_point *p)
 {
     int64_t            ms = time_index(p->time_ns, MS_NS);
     struct kept_topic *t  = catalog_topic(st, p->topic);
@@ -118,7 +94,7 @@ admit_point(struct statistics *st, struct map *whole_hours, const struct offered
         return DISK_FILLED;
     if (owner && owner->fills_free_space && p->is_packed)
         return DISK_CROWDED;
-    if (t && is_bare_in_offer(st, whole_hours, t, ms))
+    if (t && is_bare(st, t, ms))
         return BARE_HOUR;
     enum types_verdict types   = field_types_judge(st, p, NULL);
     enum verdict       verdict = types == TYPES_CONFLICT ? OTHER_TYPE : reserve_series(st, t, p);
@@ -189,12 +165,11 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
 void
 statistics_admit(struct statistics *st, struct offer *offer)
 {
-    struct map whole_hours = {0};
     if (!st->db)
         return;
     for (struct offered_point *p = offer->point; p < offer->point + offer->count; p++) {
         const uint64_t refused = st->refused;
-        enum verdict   verdict = admit_point(st, &whole_hours, p);
+        enum verdict   verdict = admit_point(st, p);
         st->refused            = refused; /* the caller counts the whole point */
         if (st->error != ERR_OK) /* the statistics pause, and the log keeps the points for them */
             break;
@@ -206,6 +181,5 @@ statistics_admit(struct statistics *st, struct offer *offer)
         if (offer->refusal.n == 0)
             explain_verdict(st, p, verdict, &offer->refusal);
     }
-    map_fini(&whole_hours);
     (void)keeper_settle(st);
 }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "history/store/crowds.h"
+#include "history/store/outdated.h"
 
 enum { ID_GRAIN = 1024 }; /* the ranges of an hour are rounded to this, which saves statements */
 enum { BULK_READINGS_MIN = 1024 }; /* a fragment of a bulk (buffer.c) with as many is not merged */
@@ -91,7 +92,7 @@ void
 blocks_drop(struct statistics *st, struct kept_topic *t, int64_t id)
 {
     if (t)
-        t->whole_hour_end_ms = 0;
+        outdated_forget_checks(st, t);
     int64_t bytes = keeper_number(st, BIND(st, BLOCK_BYTES, id), -1);
     if (bytes < 0) /* the index names a row that the table lacks */
         keeper_fail(st, ERR_CORRUPT);
@@ -209,6 +210,7 @@ static void
 set_block_aside(struct statistics *st, const struct kept_topic *t, const struct listed_block *b)
 {
     char time[WALL_TEXT_BYTES];
+    outdated_forget_checks(st, catalog_topic_by_id(st, t->messages.id));
     wall_text((struct wall){b->times.from}, time);
     tracef(
         TRACE_ERROR,

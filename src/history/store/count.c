@@ -3,7 +3,7 @@
  * A message beyond the cursor is new for sure, so its numbers are simply added to their rows, also
  * to bare ones.  Any other sample may be in a row already, so its rows are derived from the blocks.
  * So are those of a message that arrives after a later point, which may hide it, and those of a
- * point that may hide an earlier reading. */
+ * point that may hide an earlier reading.  A bare row cannot be derived, and becomes outdated. */
 #include "history/store/keeper.h"
 
 #include "base/trace.h"
@@ -14,6 +14,7 @@
 #include "history/decode/packed_write.h"
 #include "history/store/kinds.h"
 #include "history/store/newest.h"
+#include "history/store/outdated.h"
 #include "history/store/points.h"
 
 #include <stdio.h>
@@ -196,7 +197,8 @@ needs_derived_rows(const struct statistics *st, const struct sample *s,
 }
 
 /* Returns true if the time is later than all samples of the topic.  Most points are, and deriving
- * their rows instead would make each query write a fragment, and read the whole hour. */
+ * their rows instead would make each query write a fragment, and read the whole hour.  A bare
+ * row may have later readings than the blocks. */
 static bool
 is_newest(struct statistics *st, struct kept_topic *t, int64_t ms)
 {
@@ -207,6 +209,9 @@ is_newest(struct statistics *st, struct kept_topic *t, int64_t ms)
         for (bool has_block = t->block_bytes > 0 && blocks_first(st, t, day, &b); has_block;
              has_block      = blocks_next(st, &b))
             t->samples_until_ms = time_max(t->samples_until_ms, b.times.until);
+        for (struct kept_series *s = t->messages.next; s; s = s->next)
+            t->samples_until_ms =
+                rows_find_last_ms(st, s, t->messages.last_day, t->samples_until_ms - 1) + 1;
     }
     return ms >= t->samples_until_ms;
 }
@@ -248,6 +253,8 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     bool is_added =
         source == SAMPLE_NEW &&
         (s->is_point ? is_newest(st, t, s->ms) : s->lamport >= t->points_until || s->id.seq == 0);
+    if (!is_added)
+        outdated_note_sample(st, t, s, source);
     note_sample(st, t, s);
     /* The buffer comes first, because making room in it may derive the rows of this sample. */
     bool is_over =
@@ -265,6 +272,8 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
                 rows_add_end(st, series[i], s->ms);
         if (!s->is_point)
             rows_add(st, &t->messages, s->ms, 0);
+        if (is_over || s->id.seq == 0)
+            outdated_forget_checks(st, t);
     }
     return st->refused == refused;
 }
@@ -362,10 +371,14 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
     st->derived =
         (struct points_result){.id = e->mark, .key = hash64(e->headers), .kept_from_ms = from_ms};
     while (points_read_block(&r)) {
+        struct kept_topic *t = catalog_topic(st, topic);
         for (struct sample *s = r.list.at; s < r.list.at + r.list.count; s++) {
             if (is_new && !is_kept(from_ms, s->ms))
                 warn_of_readings(st, topic, count_values(s), TOO_OLD);
             st->derived.excluded_count += !is_counted && count_values(s) > 0;
+            if (t && is_counted && source == SAMPLE_NEW && is_kept(from_ms, s->ms) &&
+                !repair_is_deleted(st, topic, s))
+                outdated_note_imported(st, t, s);
         }
         if (is_counted)
             count_block(st, topic, &r.list, STR(""));
@@ -373,6 +386,7 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
             st->derived.refused_count += r.list.count;
     }
     derive_waiting_rows(st, topic);
+    outdated_end_import(st, catalog_topic(st, topic), e->mark);
     st->points_results[st->points_count++ % POINTS_RESULTS] = st->derived;
 }
 
@@ -462,6 +476,8 @@ statistics_count_value(struct statistics *st, struct str topic, struct str field
     struct kept_series *s = st->db && is_kept(st->state.kept_from_ms, ms)
                                 ? catalog_admit(st, topic, field, STATISTICS_FIELDS_MAX)
                                 : NULL;
-    if (s)
-        rows_add(st, s, ms, value);
+    if (!s)
+        return;
+    rows_add(st, s, ms, value);
+    outdated_forget_checks(st, s->topic);
 }

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "history/store/outdated.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -222,7 +223,7 @@ copy_row(struct statistics *st, enum row_table table, const struct page_place *a
         return false;
     if (values.count <= rows_get(st, table, s, index).count)
         return true;
-    rows_put(st, table, s, index, &values);
+    rows_put_bare(st, table, s, index, &values);
     if (table == STEPS && times.from < st->state.closed_until_ms)
         rows_sum_hour(st, s, time_index(times.from, HOUR_MS));
     return true;
@@ -327,8 +328,10 @@ damage_continue_copy(struct statistics *st)
     TOPICS_EACH (t, st->damaged)
         days = span_hull(days, series_days(&t->messages));
     rows_flush(st);
-    if (place->part == PAGES_START)
+    if (place->part == PAGES_START) {
         applied_inherit(st, st->damaged);
+        outdated_inherit(st, st->damaged);
+    }
     if (place->part == PAGES_END) {
         if (!copy_blocks(st, days))
             end_copy(st);

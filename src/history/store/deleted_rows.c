@@ -11,8 +11,9 @@
 
 /* ---- the times that a deletion covers ---- */
 
-const struct entry *
-deleted_rows_read_message(struct statistics *st, struct mark id, struct page **page)
+/* Reads the message with this id, or its batch.  Returns its lsn, or 0 if the log lacks it. */
+static uint64_t
+read_at_id(struct statistics *st, struct mark id, bool wants_batch, struct page **page)
 {
     struct located_list *list = mem_new(sizeof *list + sizeof *list->at);
     struct read          read = {.start = READ_PLACES, .lsn_last = INT64_MAX - 1, .want_ctx = list};
@@ -20,17 +21,62 @@ deleted_rows_read_message(struct statistics *st, struct mark id, struct page **p
     list->at[list->count++].mark = id;
     enum err          e          = st->log ? store_read(st->log, &read, &place) : ERR_OK;
     uint64_t          lsn        = e == ERR_OK && place ? place->entry->lsn : 0;
-    const struct read one        = {
-               .start = READ_AT_LSN, .lsn = lsn, .lsn_last = lsn, .bytes_max = 1, .count_max = 1};
+    const struct read one        = {.start     = READ_AT_LSN,
+                                    .lsn       = lsn,
+                                    .lsn_last  = lsn,
+                                    .batches   = wants_batch,
+                                    .bytes_max = 1,
+                                    .count_max = 1};
     if (lsn > 0)
         e = store_read(st->log, &one, page);
-    const struct entry *m =
-        *page && (*page)->count > 0 ? &(*page)->entry[(*page)->count - 1] : NULL;
     if (e != ERR_OK && e != ERR_CORRUPT)
         keeper_fail(st, e);
     page_drop(place);
     mem_free(list);
+    return *page && (*page)->count > 0 ? lsn : 0;
+}
+
+const struct entry *
+deleted_rows_read_message(struct statistics *st, struct mark id, struct page **page)
+{
+    const uint64_t      lsn = read_at_id(st, id, false, page);
+    const struct entry *m   = lsn > 0 ? &(*page)->entry[(*page)->count - 1] : NULL;
     return m && m->lsn == lsn && m->gap_to == 0 && span_has(SPAN_ALL, m->wall.ms) ? m : NULL;
+}
+
+/* Returns -FAR_MS if the log no longer has the id, which may also be that of a record. */
+static int64_t
+find_logged_ms(struct statistics *st, struct mark id)
+{
+    struct page        *page = NULL;
+    const struct batch *b =
+        read_at_id(st, id, true, &page) > 0 ? page->batch[page->count - 1] : NULL;
+    const int64_t ms =
+        b && !batch_is_gap(b) && span_has(SPAN_ALL, b->wall.ms) ? b->wall.ms : -FAR_MS;
+    page_drop(page);
+    return ms;
+}
+
+/* A broker without peers has made the deletion itself, and applies it at once. */
+int64_t
+deleted_rows_find_spared_ms(struct statistics *st, const struct deletion *d)
+{
+    int64_t            first_ms = FAR_MS;
+    const struct mark *head = d->marks, *end = head + d->mark_count;
+    if (st->settings.is_alone)
+        return FAR_MS;
+    IDS_EACH (r, &st->seen) {
+        while (head < end && head->stream < r->stream)
+            head++;
+        const uint64_t        seq    = head < end && head->stream == r->stream ? head->seq : 0;
+        const struct id_range spared = {r->stream, seq < r->first ? r->first : seq + 1, r->last};
+        if (first_ms == -FAR_MS || ids_meet(&st->lacking, spared))
+            return -FAR_MS;
+        if (spared.first <= spared.last)
+            first_ms =
+                time_min(first_ms, find_logged_ms(st, (struct mark){r->stream, spared.first}));
+    }
+    return first_ms;
 }
 
 /* For a bare row, only the log knows the place of an id, so it erases the message after this.

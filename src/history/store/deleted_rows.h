@@ -51,6 +51,9 @@ typedef void deleted_rows_visitor(void *ctx, struct kept_topic *t, struct span t
                                   enum deleted_sample kind);
 uint32_t     deleted_rows_visit(struct statistics *st, const struct deletion *d,
                                 deleted_rows_visitor *visit, void *ctx);
+/* Returns the time of the first message that the rows may count, but that lies beyond the
+ * deletion's heads.  That is FAR_MS without such a message, and -FAR_MS if the time is unknown. */
+int64_t deleted_rows_find_spared_ms(struct statistics *st, const struct deletion *d);
 /* Returns the log's message with this id, or NULL.  It lies in *page, which the caller drops. */
 const struct entry *deleted_rows_read_message(struct statistics *st, struct mark id,
                                               struct page **page);

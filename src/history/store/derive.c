@@ -3,7 +3,8 @@
  * A row is *bare* if it counts readings that the blocks lack: it comes from version 0.3.0, or its
  * readings have aged out, have expired or are damaged.  No flag says so, because the counts tell.
  * The blocks replace a row only if they have at least as many readings, including those that a
- * point hides.  So deriving never makes a chart poorer, and may happen any number of times. */
+ * point hides.  So deriving never makes a chart poorer, and may happen any number of times.  A
+ * caller that brings new readings to a bare row marks it first (outdated.h). */
 #include "history/store/keeper.h"
 
 #include "base/mem.h"
@@ -94,7 +95,9 @@ find_fold(const struct statistics *st, struct str field)
 {
     const struct derivation  *d = &st->derivation;
     const struct kept_series *s = catalog_series(st, d->topic, field);
-    return s && d->folds[s->fold_index].series == s ? &d->folds[s->fold_index] : NULL;
+    return s && s->fold_index < d->fold_count && d->folds[s->fold_index].series == s
+               ? &d->folds[s->fold_index]
+               : NULL;
 }
 
 static void
@@ -155,6 +158,37 @@ derive_finish(struct statistics *st)
     }
     mem_free(d->folds);
     *d = (struct derivation){0};
+}
+
+/* Readings are counted as in fold_reading().  The derivation that may be open stays so. */
+uint64_t *
+derive_count_readings(struct statistics *st, struct kept_topic *t, struct span row,
+                      const struct ids *only)
+{
+    struct scan scan   = {.times = row, .keeps_removed = true, .applies_points = true};
+    uint64_t   *counts = mem_new(2 * (t->field_count + 1) * sizeof *counts);
+    uint64_t   *hidden = counts + t->field_count + 1;
+    uint32_t    index  = 0;
+    SERIES_EACH (s, t) /* an open derivation has the same numbers */
+        s->fold_index = index++;
+    while (scan_next(st, t, &scan))
+        for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
+             s++)
+            for (const struct reading *r = s->reading; r < s->reading + s->count; r++) {
+                const struct kept_series *series    = catalog_series(st, t, r->field);
+                const uint32_t            i         = series ? series->fold_index : 0;
+                const bool                is_number = reading_is_number(r);
+                if (only) {
+                    counts[i] += is_number && !r->is_hidden && ids_meet(only, id_range_of(s->id));
+                } else if (r->is_hidden) {
+                    hidden[i] += is_number && (!s->is_point || hidden[i] == 0);
+                } else {
+                    counts[i] += hidden[i] > 0 ? hidden[i] : is_number;
+                    hidden[i] = 0;
+                }
+            }
+    scan_fini(&scan);
+    return counts;
 }
 
 enum task { WRITE_ROWS, WRITE_HOURS, DROP_ROWS };

@@ -4,6 +4,7 @@
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "history/store/outdated.h"
 #include "history/store/row_walk.h"
 
 enum {
@@ -265,7 +266,7 @@ static void
 update_sources(struct statistics *st, const struct exchange_members *members)
 {
     if (members->missed_streams != (st->sources ? st->sources->missed_streams : 0)) {
-        keeper_widen_hole(st, SPAN_ALL);
+        outdated_add_unsure(st, SPAN_ALL);
         exchange_reset(st);
     }
     bool is_same = st->sources && !st->has_stale_sources && st->sources->count == members->count;
@@ -381,6 +382,8 @@ take_offer(struct statistics *st, struct source *s, struct str page)
             ids_unite(&wanted, &orphans);
         IDS_EACH (r, &wanted)
             holes_add(st, *r);
+        if (orphans.count > 0 && st->seen.count < SEEN_RANGES_MAX)
+            outdated_add_unsure(st, SPAN_ALL);
         ids_intersect(&decoded, &s->asked);
         if (s->offered.count < SEEN_RANGES_MAX)
             ids_unite(&s->offered, &decoded);
@@ -426,6 +429,9 @@ take_block(struct statistics *st, struct str topic, struct samples *list, struct
     for (size_t i = 0; i < count; i++)
         if (ids_meet(&st->hole, id_range_of(list->at[i].id)))
             list->at[list->count++] = list->at[i];
+    struct kept_topic *t = catalog_topic(st, topic);
+    for (const struct sample *s = list->at; s < list->at + list->count; s++)
+        outdated_note_sample(st, t, s, SAMPLE_FETCHED);
     drop_overdue_in_bare_rows(st, catalog_topic(st, topic), list);
     count_block(st, topic, list, list->count == count ? block : STR(""));
 }
@@ -495,6 +501,8 @@ statistics_want_retired(struct statistics *st, uint64_t nonce, struct str answer
         ids_subtract(&wanted, &st->seen);
         IDS_EACH (r, &wanted)
             holes_add(st, *r);
+        if (wanted.count > 0)
+            outdated_add_unsure(st, SPAN_ALL);
     }
     ids_clear(&wanted);
 }

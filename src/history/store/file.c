@@ -8,6 +8,7 @@
 #include "core/topics/deletions.h"
 #include "core/types/vector.h"
 #include "history/store/crowds.h"
+#include "history/store/outdated.h"
 #include "io/portable.h"
 #include "store/store_foreign.h"
 
@@ -199,6 +200,9 @@ save_state(struct statistics *st)
     buf_reset(&cursor);
     owners_save(st, &cursor);
     save_value(st, "owners", 0, &cursor);
+    buf_reset(&cursor);
+    outdated_save(st, &cursor);
+    save_value(st, "outdated", 0, &cursor);
     buf_fini(&cursor);
     save_value(st, "stamp", (int64_t)st->stamp, NULL);
 #define X(name) save_value(st, #name, st->state.name, NULL);
@@ -246,6 +250,14 @@ load_review(struct statistics *st)
     uint64_t      stamp = (uint64_t)keeper_number(st, select_state(st, "stamp"), 0);
     sqlite3_stmt *q     = select_state(st, "vouched");
     review_load(st, keeper_next(st, q) ? keeper_text(q, 0) : STR(""), stamp);
+    sqlite3_reset(q);
+}
+
+static void
+load_outdated(struct statistics *st)
+{
+    sqlite3_stmt *q = select_state(st, "outdated");
+    outdated_load(st, keeper_next(st, q) ? keeper_text(q, 0) : STR(""));
     sqlite3_reset(q);
 }
 
@@ -362,6 +374,7 @@ close_file(struct statistics *st)
     exchange_free(st);
     crowds_forget(st);
     review_clear(&st->review);
+    outdated_clear(&st->outdated);
     memset(st->noted_ids, 0, sizeof st->noted_ids);
     st->repair       = (struct repair){0};
     st->reread_lsn   = 0;
@@ -407,6 +420,7 @@ open_file(struct statistics *st)
     load_state(st);
     load_ids(st);
     load_review(st);
+    load_outdated(st);
     catalog_load(st);
     repair_load(st);
     keeper_measure(st);
@@ -460,6 +474,8 @@ keeper_open_damaged(const char *path, struct store_reader *log)
     load_state(old);
     if (old->error == ERR_OK)
         old->last_state = old->state;
+    old->error = ERR_OK;
+    load_outdated(old);
     old->state = (struct saved_state){.deletions_version = old->last_state.deletions_version,
                                       .predates_zones    = old->last_state.keep_ms > 0 &&
                                                         old->last_state.readings_ms == 0};
@@ -694,6 +710,8 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
     if (st->opening == 0)
         st->opening = settings->nonce + ++st->serial;
     ageing_advance(st);
+    if (settings->is_alone)
+        outdated_limit_unsure(st, SPAN_NONE);
     if (st->state.is_refilling != settings->is_refilling) {
         st->state.is_refilling = settings->is_refilling;
         st->change_count++;
@@ -735,6 +753,9 @@ statistics_status(const struct statistics *st)
         .counted_ms      = st->state.counted_ms,
         .hole            = {st->state.hole_from_ms, st->state.hole_until_ms},
         .hole_serial     = st->hole_serial,
+        .unsure          = outdated_unsure(st),
+        .outdated        = outdated_find(st, NULL, SPAN_ALL),
+        .outdated_hours  = ids_size(&st->outdated.marks),
         .kept_file_count = st->kept_file_count,
         .limits          = keeper_limits(st),
         .wanted          = st->state.wanted,

@@ -7,6 +7,7 @@
 #include "core/types/page.h"
 #include "core/types/types_erased.h"
 #include "core/types/vector.h"
+#include "history/store/outdated.h"
 #include "history/store/points.h"
 
 enum {
@@ -63,6 +64,8 @@ skip_to(struct statistics *st, struct mark last)
     if (st->state.counted_ms != 0 && (seq > 0 || is_revived))
         st->state.skipped += (int64_t)(is_revived ? unseen : last.seq - seq);
     keeper_widen_hole(st, SPAN_ALL);
+    if (unseen > 0)
+        outdated_add_unsure(st, SPAN_ALL);
     if (vector_raise(&st->cursor, last) != ERR_OK)
         keeper_fail(st, ERR_LIMIT);
 }
@@ -77,11 +80,13 @@ has_lost_readings(const struct statistics *st, const struct msg *m)
 }
 
 /* A message that was not erased on purpose is as unknown as a gap: it may have announced the rows
- * of an import, which can have any time. */
+ * of an import, which can have any time.  So can a point.  The peers' blocks tell that time, but
+ * those of an earlier day may have aged out. */
 static struct span
-find_lost_times(const struct msg *m, struct wall wall)
+find_lost_times(const struct statistics *st, const struct msg *m, struct wall wall)
 {
-    if (m->flags == MSG_DIGEST_ONLY)
+    if (m->flags == MSG_DIGEST_ONLY || wall.ms < time_floor(keeper_now_ms(st), DAY_MS) ||
+        (msg_has_topic(m) && str_eq(m->topic, STR(POINTS_TOPIC))))
         return SPAN_ALL;
     return (struct span){wall.ms - READING_AHEAD_MS, wall.ms + READING_LATE_MS};
 }
@@ -110,7 +115,7 @@ count_batch(struct statistics *st, const struct batch *b)
         if (has_lost_readings(st, &b->msg[i]) && span_has(SPAN_ALL, e.wall.ms)) {
             st->state.skipped += !(b->msg[i].flags & MSG_DELETED);
             add_unseen_to_hole(st, id_range_of(e.mark));
-            keeper_widen_hole(st, find_lost_times(&b->msg[i], e.wall));
+            outdated_add_unsure(st, find_lost_times(st, &b->msg[i], e.wall));
         } else if (b->msg[i].flags & MSG_DIGEST_ONLY) {
             continue;
         } else if (str_eq(e.topic, STR(STATISTICS_IMPORT_TOPIC))) {

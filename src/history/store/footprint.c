@@ -4,6 +4,7 @@
 #include "base/varint_buf.h"
 #include "core/topics/deletions.h"
 #include "core/types/page.h"
+#include "history/store/outdated.h"
 #include "history/store/row_walk.h"
 
 enum item_kind { ITEM_TOPIC = 't', ITEM_CHANGED = 'c', ITEM_BARE = 'b', ITEM_TOO_LONG = 'x' };
@@ -262,6 +263,7 @@ static void
 drop_row(struct statistics *st, struct kept_series *s, struct span times)
 {
     const int64_t hour = time_index(times.from, HOUR_MS);
+    outdated_mark(st, s, times);
     for (int64_t ms = time_max(times.from, topic_steps_from(st, s->topic)); ms < times.until;
          ms += STEP_MS)
         rows_drop(st, STEPS, s, ms / STEP_MS);
@@ -291,13 +293,20 @@ tally_rows(struct statistics *st, const struct deletion *undo, const struct item
     return tally;
 }
 
+/* Rows that were bare at the accepting broker have taken the import if they count more now. */
 void
 footprint_drop_bare_rows(struct statistics *st, const struct deletion *undo)
 {
     rows_flush(st);
-    for (struct item item = {.rest = undo->footprint}; take_item(st, &item);)
-        if (item.kind == ITEM_CHANGED && tally_rows(st, undo, &item, true).bare_count > 0)
-            keeper_widen_hole(st, find_hull(&item.runs));
+    for (struct item item = {.rest = undo->footprint}; take_item(st, &item);) {
+        if (!item.series)
+            continue;
+        RUNS_EACH (run, &item.runs)
+            outdated_note_undo(st, item.series, *run);
+        if (item.kind == ITEM_CHANGED ||
+            (item.kind == ITEM_BARE && tally_rows(st, undo, &item, false).bare_count > item.count))
+            (void)tally_rows(st, undo, &item, true);
+    }
 }
 
 /* ---- checking an undo ---- */

@@ -53,7 +53,7 @@ MUST_USE enum err statistics_check_undo(struct statistics *st, const struct dele
 
 void footprint_visit_topics(struct statistics *st, struct str footprint,
                             deleted_rows_visitor *visit, void *ctx);
-/* Drops the changed rows that the blocks cannot give back, and has the peers asked for them. */
+/* Drops the changed rows that the blocks cannot give back, and marks them as outdated. */
 void footprint_drop_bare_rows(struct statistics *st, const struct deletion *undo);
 
 #endif

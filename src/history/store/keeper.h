@@ -29,6 +29,7 @@
  *     deleted_rows.c   finds the rows that a deletion touches
  *     applied.c        remembers which deletions the file has applied
  *     row_walk.c       compares the rows of a series with its readings
+ *     outdated.c       marks the bare rows that lack a change
  *     footprint.c      says which rows an import has changed, and checks an undo
  *     repair.c         applies deletions and new rules
  *     kinds.c          notes which fields have texts or other types
@@ -96,6 +97,7 @@ struct kept_series {
     uint64_t            message_serial; /* of the last message that had the field */
     bool                is_listed;      /* in `dirty` */
     bool                may_have_ends;  /* if false, deletions skip statistics_ends */
+    bool                is_bare;        /* its row at the topic's `checked` times */
     uint32_t            fold_index;     /* while its rows are derived */
     uint64_t page_serial, page_number;  /* the last page that has named it, and its number there */
 
@@ -138,7 +140,8 @@ struct kept_topic {
     int64_t         samples_until_ms; /* above the times of its samples; 0: not known yet */
     int64_t         newest_ns;        /* see newest.h */
     bool            has_newest;
-    int64_t         whole_hour_end_ms; /* of the last hour that admit.c has found not to be bare */
+    struct span     checked;      /* by outdated_check_rows(); emptied when the result may change */
+    bool            has_bare_row; /* at those times */
     bool            has_new_size, is_busy; /* the latter: it is in `busy_topics` */
 
     double day_bytes[ROW_TABLES], day_block_bytes; /* its daily growth; see forecast.c */
@@ -161,7 +164,10 @@ struct stale {
     X(kept_from_ms)  /* no older reading counts; the start of a day */                             \
     X(steps_from_ms) /* no older reading gets a step; the start of an hour */                      \
     X(closed_until_ms)                                                                             \
-    X(cut_until_ms) /* blocks before this time may have gone for lack of room */                   \
+    X(cut_until_ms)   /* blocks before this time may have gone for lack of room */                 \
+    X(cut_at_ms)      /* when they last did */                                                     \
+    X(unsure_from_ms) /* see outdated.h */                                                         \
+    X(unsure_until_ms)                                                                             \
     X(hole_from_ms)                                                                                \
     X(hole_until_ms)                                                                               \
     X(unsent_from_ms) /* the times of imported rows that no peer has fetched yet */                \
@@ -216,6 +222,19 @@ struct derivation {
     uint32_t           fold_count;
     int64_t            until_ms;
     bool               drops_rows; /* instead of writing them */
+};
+
+/* In all sets but `import_ids`, the id of a series is the stream, and its hours are the seqs. */
+struct outdated {
+    struct ids marks;
+    struct ids imported; /* the marks whose only cause is one import */
+    struct ids whole;    /* hours without a bare row, by topic; saves late points a scan each */
+
+    struct ids import_hours; /* that the current message of an import has met with a mark */
+    struct ids import_ids;   /* of that message, and of the earlier ones that it continues */
+    int64_t    import_topic; /* the id of their topic, or 0 */
+
+    struct ids doubted, confirmed; /* by the current pass from a peer */
 };
 
 struct families {
@@ -378,6 +397,7 @@ struct statistics {
     struct sources *sources;
     bool            has_stale_sources;
 
+    struct outdated    outdated;
     struct review      review;
     struct repair      repair;
     struct statistics *damaged; /* the file that was put aside, while its rows are copied */
@@ -537,6 +557,9 @@ void rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour
                       struct figures *f);
 void rows_drop(struct statistics *st, enum row_table table, const struct kept_series *s,
                int64_t index);
+/* Puts a row that comes from another file, and so may have readings that the blocks lack. */
+void rows_put_bare(struct statistics *st, enum row_table table, struct kept_series *s,
+                   int64_t index, const struct summary *values);
 /* Completes *f, which has its `values`, from FIGURES_GET.  Returns false if the row has no valid
  * figures. */
 bool rows_read_figures(sqlite3_stmt *q, struct span hour, struct figures *f);
@@ -553,6 +576,9 @@ void rows_flush(struct statistics *st);
 void rows_flush_series(struct statistics *st, struct kept_series *s);
 /* Defines the SQL functions of statements.def, and returns SQLite's result code. */
 int rows_define_functions(struct statistics *st);
+/* Returns the time of the last reading in the rows of that day, if it is after `from_ms`. */
+int64_t rows_find_last_ms(struct statistics *st, struct kept_series *s, int64_t day,
+                          int64_t from_ms);
 /* Reads the hours of a day.  Those without a row get the count 0. */
 void rows_get_day(struct statistics *st, const struct kept_series *s, int64_t day,
                   struct summary hour[HOURS_A_DAY]);
@@ -561,7 +587,9 @@ struct summary rows_get_steps(struct statistics *st, const struct kept_series *s
                               struct summary step[STEPS_AN_HOUR]);
 /* Sums up the steps of an hour, and writes its row unless that has a higher count. */
 void rows_sum_hour(struct statistics *st, struct kept_series *s, int64_t hour);
-/* Does the same for all series. */
+/* Does the same, whatever the count of its row. */
+void rows_replace_hour(struct statistics *st, struct kept_series *s, int64_t hour);
+/* Does what rows_sum_hour() does for all series. */
 void rows_close_hour(struct statistics *st, int64_t hour);
 /* Returns the first step or day from `key` on that has rows, or NO_KEY. */
 int64_t rows_next_key(struct statistics *st, enum row_table table, int64_t key);
@@ -706,6 +734,7 @@ void         blocks_purge(struct statistics *st, struct kept_topic *t, struct sp
 struct scan {
     struct span         times;
     struct field_choice fields;
+    bool keeps_removed; /* also yields the readings that wait for a repair, as the rows do */
     /* The current window: sorted, with hidden readings marked, and with samples that have expired
      * but are not removed yet.  Its texts are valid until the statistics change. */
     struct samples samples;
@@ -734,6 +763,11 @@ void derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
 void derive_hour_rows(struct statistics *st, struct kept_topic *t, struct span times);
 /* Drops the rows that derive_rows() would write, so that only the bare ones stay. */
 void derive_drop_rows(struct statistics *st, struct kept_topic *t, struct span times);
+/* Returns for each series, in the order of SERIES_EACH, the count with which the blocks could
+ * replace the row of these times.  With `only`, it is the number of visible readings that have such
+ * ids.  The times lie within one hour.  The caller frees the array. */
+uint64_t *derive_count_readings(struct statistics *st, struct kept_topic *t, struct span row,
+                                const struct ids *only);
 /* Derives the rows of whole hours, but leaves the last one in t->underived. */
 void derive_soon(struct statistics *st, struct kept_topic *t, struct span hours);
 /* Leaves all of the hours there, so that consecutive blocks are read only once. */

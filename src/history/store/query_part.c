@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "history/decode/influx_topic.h"
+#include "history/store/outdated.h"
 #include "history/store/query_figures.h"
 
 enum {
@@ -528,6 +529,17 @@ feed_any_row(struct query_part *p, const struct feed *f, struct kept_topic *t, s
     return false;
 }
 
+static void
+note_outdated_rows(struct query_part *p, const struct feed *f, const struct kept_topic *t,
+                   struct span period)
+{
+    period = span_common(span_common(period, feed_times(f)), f->query->range);
+    for (const struct kept_series *s = t->messages.next; s && p->st->outdated.marks.count > 0;
+         s                           = s->next)
+        if (query_part_find_field(f, s, period) != SERIES_NO_FIELD)
+            f->fold->outdated = span_hull(f->fold->outdated, outdated_find(p->st, s, period));
+}
+
 void
 query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim,
                  struct kept_topic *t, struct span period)
@@ -553,6 +565,8 @@ query_part_begin(struct query_part *p, const struct feed *f, struct claim *claim
     if (feed_leaves_out(f, period.from) ||
         (f->query->need == NEEDS_DAYS && feed_any_row(p, f, t, period)))
         return;
+    if (!series_query_is_survey(f->query))
+        note_outdated_rows(p, f, t, period);
     p->feed   = f;
     p->claim  = claim;
     p->period = period;

@@ -21,6 +21,7 @@
 #include "history/store/field_types.h"
 #include "history/store/footprint.h"
 #include "history/store/kinds.h"
+#include "history/store/outdated.h"
 
 enum { DROP_WORK = 20000 }; /* statements in one call, or a hundred times as many comparisons */
 enum { DAYS_AT_ONCE = 8 };  /* of one topic's blocks */
@@ -139,10 +140,41 @@ mark_deleted(void *st, struct kept_topic *t, struct span times, enum deleted_sam
         mark_blocks(st, t, times, kind);
 }
 
+struct covered {
+    struct statistics *st;
+    int64_t            spared_ms;
+};
+
+static void
+note_covered_rows(void *covered, struct kept_topic *t, struct span times, enum deleted_sample kind)
+{
+    const struct covered *c = covered;
+    (void)kind;
+    for (struct kept_series *s = t->messages.next; s; s = s->next)
+        outdated_note_deletion(c->st, s, times, c->spared_ms);
+}
+
+/* Call it while the rows are still there. */
+static void
+note_outdated_rows(struct statistics *st, const struct deletion *d)
+{
+    struct kept_topic  *t = catalog_topic(st, d->filter);
+    struct kept_series *s =
+        t && d->kind == DELETE_READINGS ? catalog_series(st, t, d->field) : NULL;
+    if (s)
+        outdated_note_deletion(st, s, (struct span){d->since.ms, d->before.ms},
+                               deleted_rows_find_spared_ms(st, d));
+    else if (d->kind == DELETE_EVERYTHING && d->filter.n > 0)
+        deleted_rows_visit(st, d, note_covered_rows,
+                           &(struct covered){st, deleted_rows_find_spared_ms(st, d)});
+}
+
 /* The peers know the footprint of an undo, so their rows lack its points. */
 static void
 mark_deleted_id(void *st, struct kept_topic *t, struct span times, enum deleted_sample kind)
 {
+    for (struct kept_series *s = t->messages.next; s && kind != DELETED_UNDONE_POINT; s = s->next)
+        outdated_mark_bare(st, s, times);
     mark_deleted(st, t, times, kind);
     for (int64_t hour = time_index(times.from, HOUR_MS);
          kind != DELETED_UNDONE_POINT && hour * HOUR_MS < times.until; hour++)
@@ -175,12 +207,15 @@ plan_deletions(struct statistics *st)
             buffer_flush(st); /* only blocks can be searched for ids */
         if (d->kind == DELETE_UNDO && past == DELETION_NEW && !st->is_damaged)
             footprint_drop_bare_rows(st, d);
+        if (past == DELETION_NEW && !st->is_damaged)
+            note_outdated_rows(st, d);
         if (d->kind == DELETE_READINGS)
             mark_removed(st, d, past == DELETION_NEW);
         else if (past == DELETION_RETURNED)
             deleted_rows_visit(st, d, mark_blocks, st);
-        else
-            deleted_rows_visit(st, d, d->filter.n > 0 ? mark_deleted : mark_deleted_id, st);
+        else if (deleted_rows_visit(st, d, d->filter.n > 0 ? mark_deleted : mark_deleted_id, st) >
+                 0)
+            keeper_widen_hole(st, SPAN_ALL); /* a peer may have located the ids */
         /* The peers may have bare rows that were counted after the deletion. */
         keeper_widen_hole(st,
                           (struct span){time_max(-FAR_MS, time_min(d->made.ms, keeper_now_ms(st))),
@@ -397,6 +432,43 @@ drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, v
     return true;
 }
 
+/* Returns a bit for each hour of the day whose steps have all readings of its row. */
+static uint32_t
+find_summed_hours(struct statistics *st, struct kept_series *s, int64_t day)
+{
+    struct summary hour[HOURS_A_DAY], step[STEPS_AN_HOUR];
+    uint32_t       hours = 0;
+    rows_flush_series(st, s);
+    rows_get_day(st, s, day, hour);
+    for (int i = 0; i < HOURS_A_DAY; i++) {
+        const int64_t index = day * HOURS_A_DAY + i;
+        if (hour[i].count > 0 && index * HOUR_MS >= topic_steps_from(st, s->topic) &&
+            index * HOUR_MS < st->state.closed_until_ms &&
+            rows_get_steps(st, s, index, step).count == hour[i].count)
+            hours |= UINT32_C(1) << i;
+    }
+    return hours;
+}
+
+/* A bare hour cannot be derived, but it has to lose the points that leave its whole steps. */
+static void
+purge_points(struct statistics *st, struct kept_topic *t, int64_t day, struct purge *purge)
+{
+    const struct span times  = span_around(day * DAY_MS, DAY_MS);
+    uint32_t         *summed = mem_new((t->field_count + 1) * sizeof *summed), count = 0;
+    for (struct kept_series *s = t->messages.next; s; s = s->next)
+        summed[count++] = find_summed_hours(st, s, day);
+    derive_drop_rows(st, t, times);
+    blocks_purge(st, t, times, drop_if_deleted, purge);
+    derive_rows(st, t, times);
+    struct kept_series *s = t->messages.next;
+    for (uint32_t k = 0; k < count; k++, s = s->next)
+        for (int i = 0; i < HOURS_A_DAY; i++)
+            if (summed[k] >> i & 1)
+                rows_replace_hour(st, s, day * HOURS_A_DAY + i);
+    mem_free(summed);
+}
+
 /* Returns false if the topic has no further day to repair. */
 static bool
 repair_next_day(struct statistics *st, struct kept_topic *t)
@@ -411,10 +483,12 @@ repair_next_day(struct statistics *st, struct kept_topic *t)
         return false;
     const struct span times = span_around(day * DAY_MS, DAY_MS);
     struct purge      purge = {NO_KEY, spares_bare_rows(t, times)};
-    if (purge.spares_bare_rows)
-        derive_drop_rows(st, t, times);
-    blocks_purge(st, t, times, drop_if_deleted, &purge);
-    derive_rows(st, t, times);
+    if (purge.spares_bare_rows) {
+        purge_points(st, t, day, &purge);
+    } else {
+        blocks_purge(st, t, times, drop_if_deleted, &purge);
+        derive_rows(st, t, times);
+    }
     st->repair.key = day + 1;
     return true;
 }
@@ -443,7 +517,7 @@ has_no_rows(struct statistics *st, struct kept_series *s, void *ctx)
     (void)ctx;
     if (!repair_is_due(s->topic, SPAN_ALL))
         return false;
-    int64_t first_ms = rows_first_ms(st, s);
+    int64_t first_ms = time_min(rows_first_ms(st, s), outdated_find(st, s, SPAN_ALL).from);
     if (first_ms == FAR_MS)
         return true;
     s->first_day = time_index(first_ms, DAY_MS);
@@ -459,6 +533,7 @@ remove_marks(struct statistics *st, bool are_pauses)
     TOPICS_EACH (t, st) {
         struct stale *stale = t->stale;
         t->stale            = NULL;
+        t->checked          = SPAN_NONE;
         for (struct stale *next; stale; stale = next) {
             next = stale->next;
             if (stale->is_pause != are_pauses || (are_pauses && !t->rule.is_counted))

@@ -12,7 +12,7 @@
  * Neither were the writes before it in its stream, back to the stamp.  If the log lacks some of
  * those ids, they are missed unless a peer has their readings.  Nobody knows any more which of them
  * were packed writes, so that number may be too high. */
-#include "history/store/keeper.h"
+#include "history/store/outdated.h"
 
 #include "base/trace.h"
 #include "core/types/page.h"
@@ -142,7 +142,7 @@ end_review(struct statistics *st)
     if (must_ask_peers(st, lost)) {
         ids_unite(&st->hole, &r->ids);
         exchange_reset(st);
-        keeper_widen_hole(st, SPAN_ALL);
+        outdated_add_unsure(st, SPAN_ALL);
     }
     review_clear(r);
     st->state.passed_stamp = 0;

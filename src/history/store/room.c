@@ -168,6 +168,7 @@ room_drop_details(struct statistics *st)
         st->blocks_warning_at_ms = st->now.boot_ms + DAY_MS;
     }
     int64_t day = time_min(blocks_next_day(st, o->usage.largest, SPAN_ALL), FAR_MS / DAY_MS);
+    st->state.cut_at_ms = keeper_now_ms(st);
     if (!drop_steps(st, o, time_min((day + 1) * DAY_MS, st->state.closed_until_ms - DAY_MS)))
         drop_blocks(st, o, time_min(st->file_bytes - limit, DROPPED_BYTES));
     keeper_measure(st);

@@ -37,7 +37,7 @@ is_field_of(const void *series, struct str field)
 static void
 count_readings(struct statistics *st, struct row_walk *w, struct span times)
 {
-    struct scan scan     = {.times = times, .fields = {is_field_of, w->series}};
+    struct scan scan = {.times = times, .fields = {is_field_of, w->series}, .keeps_removed = true};
     int64_t     last_ms  = -FAR_MS;
     uint32_t    last_ns  = 0;
     bool        has_kept = false, has_left = false; /* a reading at that time */

@@ -6,6 +6,7 @@
 #include "history/store/keeper.h"
 
 #include "history/store/other_numbers.h"
+#include "history/store/outdated.h"
 
 #include <stdlib.h>
 
@@ -165,6 +166,8 @@ put_row(struct statistics *st, enum statement name, struct kept_series *s, int64
                  rows_weigh(table, values->max, values->sum, 0));
     catalog_extend(st, s, row.from);
     other_numbers_note(s, values);
+    if (s->is_bare)
+        s->topic->checked = SPAN_NONE;
     st->is_newest_step_empty &= table != STEPS || index != st->newest_step;
 }
 
@@ -173,6 +176,17 @@ rows_put(struct statistics *st, enum row_table table, struct kept_series *s, int
          const struct summary *values)
 {
     put_row(st, table == STEPS ? STEP_PUT : HOUR_PUT, s, index, values);
+}
+
+void
+rows_put_bare(struct statistics *st, enum row_table table, struct kept_series *s, int64_t index,
+              const struct summary *values)
+{
+    struct kept_topic *t = s->topic;
+    rows_put(st, table, s, index, values);
+    outdated_forget_checks(st, t);
+    if (t->samples_until_ms != 0 && s != &t->messages)
+        t->samples_until_ms = time_max(t->samples_until_ms, values->last_ms + 1);
 }
 
 void
@@ -425,6 +439,37 @@ rows_sum_hour(struct statistics *st, struct kept_series *s, int64_t hour)
     const struct summary all = rows_get_steps(st, s, hour, step);
     if (all.count > 0 && all.count > rows_get(st, HOURS, s, hour).count)
         rows_put(st, HOURS, s, hour, &all);
+}
+
+void
+rows_replace_hour(struct statistics *st, struct kept_series *s, int64_t hour)
+{
+    struct summary       step[STEPS_AN_HOUR];
+    const struct summary all = rows_get_steps(st, s, hour, step),
+                         old = rows_get(st, HOURS, s, hour);
+    if (all.count == 0)
+        rows_drop(st, HOURS, s, hour);
+    else if (!rows_are_equal(&all, &old))
+        rows_put(st, HOURS, s, hour, &all);
+}
+
+int64_t
+rows_find_last_ms(struct statistics *st, struct kept_series *s, int64_t day, int64_t from_ms)
+{
+    struct summary hour[HOURS_A_DAY];
+    int64_t        last_ms = from_ms;
+    if (s->last_day < day)
+        return last_ms;
+    rows_flush_series(st, s);
+    rows_get_day(st, s, day, hour);
+    for (int i = 0; i < HOURS_A_DAY; i++)
+        last_ms = hour[i].count > 0 ? time_max(last_ms, hour[i].last_ms) : last_ms;
+    for (int64_t step = time_max(last_ms, st->state.closed_until_ms) / STEP_MS;
+         (step = rows_next_key(st, STEPS, step)) < (day + 1) * (DAY_MS / STEP_MS); step++) {
+        const struct summary values = rows_get(st, STEPS, s, step);
+        last_ms = values.count > 0 ? time_max(last_ms, values.last_ms) : last_ms;
+    }
+    return last_ms;
 }
 
 /* The cached rows collect the sums, so that one pass replaces twelve lookups for each series. */

@@ -191,7 +191,7 @@ static void
 fill_window(struct statistics *st, const struct kept_topic *t, const struct scan *scan,
             struct window *w)
 {
-    if (t && t->stale) {
+    if (t && t->stale && !scan->keeps_removed) {
         w->topic     = t->name;
         w->deletions = st->settings.deletions;
     }

@@ -64,6 +64,7 @@ struct statistics_settings {
     uint64_t nonce;           /* of this process */
     bool     shrinks_at_once; /* lowered limits need not wait */
     bool     is_refilling;    /* the file only remembers it; see history/server/history.c */
+    bool     is_alone;        /* the cluster has no other member */
     /* The statistics take their own references to these blobs.  `deletions` may be NULL. */
     struct reading_rules *rules;
     struct deletions     *deletions;

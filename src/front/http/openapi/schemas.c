@@ -120,7 +120,8 @@ static const struct api_field statistics[] = {
     {"state", "'ok'|'catching-up'|'repairing'|'paused'|'damaged'|'full'", ""},
     {"problem?", "string", "why they pause"},
     {"warning?", "string",
-     "a lowered limit will remove rows, a damaged file is kept, or room is short"},
+     "a lowered limit will remove rows, a damaged file is kept, hours are outdated, or room is "
+     "short"},
     {"series", "integer", ""},
     {"bytes", "integer", "the size of their file"},
     {"disk_bytes", "integer", "the same with its free pages and its WAL"},
@@ -130,6 +131,7 @@ static const struct api_field statistics[] = {
     {"refused", "integer", "readings that a limit has kept out since the start"},
     {"hole_hours", "integer", "hours that are still to be fetched from peers"},
     {"hole_messages", "integer", "messages whose readings are still to be fetched from peers"},
+    {"outdated_hours", "integer", "hours of series whose sums lack a change"},
     {"readings_bytes", "integer", "the part of the file that holds single readings"},
     {"readings_days", "integer", "for how long the options and the disk will keep those"},
     {"readings_topics?", "string", "the filter of the topics that will lose readings first"},
