@@ -187,11 +187,17 @@ new_user(const char *secret, const char *members)
 }
 
 struct request *
-http_begin(uint32_t broker, const char *request, const char *body)
+http_begin_bytes(uint32_t broker, const char *request, struct str body)
 {
     struct request *r = new_request();
-    caller_request(&r->caller, broker, request, str_of(body), REQUEST_MS);
+    caller_request(&r->caller, broker, request, body, REQUEST_MS);
     return r;
+}
+
+struct request *
+http_begin(uint32_t broker, const char *request, const char *body)
+{
+    return http_begin_bytes(broker, request, str_of(body));
 }
 
 bool

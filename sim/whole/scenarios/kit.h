@@ -180,6 +180,7 @@ const char *new_user(const char *secret, const char *members);
 
 /* Sends a request, and waits for nothing. */
 struct request *http_begin(uint32_t broker, const char *request, const char *body);
+struct request *http_begin_bytes(uint32_t broker, const char *request, struct str body);
 bool            is_answered(const struct request *r);
 /* Waits for the answer, and returns its status. */
 int  status_of(struct request *r);

@@ -11,7 +11,7 @@ import pytest
 from support.charts import DAY, HOUR, ON, import_text, points, publish, rows, settle
 from support.cluster import BIN, free_ports, hearsay, wait_for
 from support.imports import KEEP, OLD, RECENT, import_table, table, undo_id
-from support.mixed_cluster import RELEASE_0_3, RELEASE_0_4
+from support.mixed_cluster import RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, Versioned
 from support.releases import build
 
 
@@ -290,3 +290,41 @@ def test_an_undo_gives_no_advice_about_its_own_record_of_units(cluster):
     [broker] = cluster.make(1, args=KEEP)
     done = broker.cli("delete", "--id", undo_id(import_table(broker, [OLD], "1 kW")))
     assert done.returncode == 0 and "retained" not in done.stderr, done.stderr
+
+
+@pytest.mark.long
+def test_an_undone_import_does_not_return_from_a_backup_without_readings(cluster, tmp_path):
+    # Broken if the log gives the import's steps their readings back, and the bare hours around them keep its values.
+    first, spare = cluster.make(2, args=KEEP)
+    times = range(RECENT, RECENT + 2 * HOUR, 600)
+    import_table(first, times, 200)
+    wait_for(lambda: highest(spare) == 200, 30, "the readings")
+    assert first.http("DELETE", "/topics/meter?messages-only=1").status == 200
+    said = import_table(first, [time + 300 for time in times], 9000)
+    wait_for(lambda: highest(spare) == 9000, 30, "the import")
+    wait_for(lambda: all(b["state"] == "erased" for b in first.http("GET", "/deletions").json()["brokers"]), 30)
+    rows(spare)  # commits the statistics
+    backup = str(tmp_path / "night.db")
+    assert hearsay("backup", "--data", spare.data, "--no-readings", backup).returncode == 0
+    undo(first, said)
+    restore(spare, backup)
+    wait_for(lambda: highest(spare) == 200 and rows(spare) == rows(first), 30, "the undo")
+
+
+@pytest.mark.long
+def test_outdated_hours_pass_to_and_from_the_last_release(cluster, tmp_path):
+    # Broken if 0.5.0 cannot open a file with marks, loses them, or cannot exchange rows with a broker that has some.
+    [broker] = cluster.make(1, args=KEEP)
+    import_table(broker, [OLD, OLD + 60], 200)
+    drop_readings(broker, tmp_path)
+    import_table(broker, [OLD + 30], 9000)
+    upgrade(broker, build(RELEASE_0_5))
+    assert highest(broker) == 200
+    upgrade(broker)
+    assert "outdated" in broker.cli("history", "--topic", "meter", "--field", "power", "--since", "1y").stderr
+    assert "outdated" in broker.cli("status").stdout
+    older = Versioned(build(RELEASE_0_5), cluster.folder, free_ports(1)[0], broker.port)
+    older.args += KEEP
+    cluster.brokers.append(older.start())
+    wait_for(lambda: highest(older) == 200 and rows(older) == rows(broker), 30, "the rows")
+    assert broker.cluster()["statistics"]["outdated_hours"] == 1
