@@ -450,16 +450,18 @@ find_summed_hours(struct statistics *st, struct kept_series *s, int64_t day)
     return hours;
 }
 
-/* A bare hour cannot be derived, but it has to lose the points that leave its whole steps. */
+/* A bare hour cannot be derived, but it has to follow the changes of its whole steps. */
 static void
-purge_points(struct statistics *st, struct kept_topic *t, int64_t day, struct purge *purge)
+purge_day(struct statistics *st, struct kept_topic *t, int64_t day)
 {
     const struct span times  = span_around(day * DAY_MS, DAY_MS);
+    struct purge      purge  = {NO_KEY, spares_bare_rows(t, times)};
     uint32_t         *summed = mem_new((t->field_count + 1) * sizeof *summed), count = 0;
     for (struct kept_series *s = t->messages.next; s; s = s->next)
         summed[count++] = find_summed_hours(st, s, day);
-    derive_drop_rows(st, t, times);
-    blocks_purge(st, t, times, drop_if_deleted, purge);
+    if (purge.spares_bare_rows)
+        derive_drop_rows(st, t, times);
+    blocks_purge(st, t, times, drop_if_deleted, &purge);
     derive_rows(st, t, times);
     struct kept_series *s = t->messages.next;
     for (uint32_t k = 0; k < count; k++, s = s->next)
@@ -481,14 +483,7 @@ repair_next_day(struct statistics *st, struct kept_topic *t)
     }
     if (day == NO_KEY)
         return false;
-    const struct span times = span_around(day * DAY_MS, DAY_MS);
-    struct purge      purge = {NO_KEY, spares_bare_rows(t, times)};
-    if (purge.spares_bare_rows) {
-        purge_points(st, t, day, &purge);
-    } else {
-        blocks_purge(st, t, times, drop_if_deleted, &purge);
-        derive_rows(st, t, times);
-    }
+    purge_day(st, t, day);
     st->repair.key = day + 1;
     return true;
 }

@@ -271,6 +271,21 @@ SCENARIO(a_peer_supplies_the_remainder_of_a_deleted_row)
     expect_quiet_hour(B, 0, "1 1");
 }
 
+/* The blocks would replace the hour, which has lost the whole step that they then give back. */
+SCENARIO(a_deletion_in_a_whole_step_leaves_the_bare_steps_in_their_hour)
+{
+    start_with_readings("10y", "1d", NULL);
+    expect_number(write_point(A, 59, 1), 204);
+    pass_days(5);
+    expect_number(write_point(A, 1, 2), 204);
+    expect_number(write_point(A, 20, 4), 204);
+    settle();
+    stop_broker(A);
+    delete_minutes(B, 0, 1);
+    world_run_for(PATIENCE_MS);
+    expect_quiet_hour(B, 0, "3 7");
+}
+
 /* A deletion of whole hours must leave no warning, and ends that of a part. */
 SCENARIO(a_lone_broker_says_that_a_deletion_took_a_whole_row)
 {
@@ -390,7 +405,7 @@ static struct {
 static uint32_t
 choose(uint32_t count)
 {
-    return (uint32_t)(prng_next(&model.prng) % count);
+    return (uint32_t)((prng_next(&model.prng) >> 32) * count >> 32);
 }
 
 static int
@@ -446,7 +461,7 @@ check_hour(uint32_t broker, int hour)
 static void
 inject_fault(uint32_t broker, bool may_lose)
 {
-    const uint32_t other = (broker + 1 + choose(model.broker_count - 1)) % model.broker_count;
+    const uint32_t other = model.broker_count == 3 ? (broker + 1 + choose(2)) % 3 : 1 - broker;
     const uint32_t fault = choose(may_lose ? 6 : 3);
     model.may_warn |= fault >= 3;
     if (fault == 0) {
@@ -485,7 +500,8 @@ run_with_seed(uint64_t seed)
     start_with_readings(a, b, model.broker_count == 3 ? readings[choose(3)] : NULL);
     for (int round = 0; round < ROUNDS; round++) {
         for (uint32_t i = 1 + choose(3); i > 0; i--) {
-            change_slot(choose(2) ? A : choose(model.broker_count), choose(SLOTS));
+            const uint32_t broker = choose(2) ? A : choose(model.broker_count);
+            change_slot(broker, choose(SLOTS));
             settle();
         }
         inject_fault(may_lose ? choose(model.broker_count) : 1 + choose(model.broker_count - 1),
@@ -501,7 +517,8 @@ run_with_seed(uint64_t seed)
 static uint64_t
 find_first_seed(void)
 {
-    return getenv("ROWS_SEED") ? 2 * strtoull(getenv("ROWS_SEED"), NULL, 10) : 2;
+    const char *text = getenv("ROWS_SEED");
+    return text ? 2 * strtoull(text, NULL, 10) : 2;
 }
 
 SCENARIO(all_rows_are_right_while_one_broker_keeps_the_readings)
