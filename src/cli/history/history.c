@@ -517,7 +517,7 @@ explain_figures(const struct options *o, const struct view *all)
     struct view series;
     double      leaps          = 0;
     bool        is_approximate = false, has_ignored = false;
-    int         doubt_count    = 0;
+    int         doubt_count = 0;
     for (struct str rest = view_items(view_get(all, "series")); next_object(&rest, &series);) {
         leaps += number_member(&series, "leaps");
         is_approximate |= view_get(&series, "approximate") != NULL;

@@ -27,7 +27,7 @@ struct point {
     uint32_t higher, lower; /* the indexes of the next such points, or of the end */
     uint32_t run_index;
     bool     is_in_run, is_gradual;
-    bool     is_suspect; /* the gain counts only if the days around make it plausible */
+    bool     is_suspect;   /* the gain counts only if the days around make it plausible */
     bool     is_overruled; /* a spike or a dropout of a restarting counter begins here */
 };
 

@@ -310,11 +310,11 @@ on_shrunk(struct statistics_job *job, struct server *s)
 static void
 shrink_hole(struct server *s, struct shrink_job *j)
 {
-    struct filling *f    = s->statistician->filling;
-    j->job               = (struct statistics_job){.run = run_shrink, .done = on_shrunk};
-    j->serial            = f->hole_serial;
-    j->place             = f->question.place;
-    f->state             = PASS_MERGING;
+    struct filling *f = s->statistician->filling;
+    j->job            = (struct statistics_job){.run = run_shrink, .done = on_shrunk};
+    j->serial         = f->hole_serial;
+    j->place          = f->question.place;
+    f->state          = PASS_MERGING;
     statistician_submit(s, &j->job);
 }
 

@@ -476,7 +476,7 @@ merge_row(struct statistics *st, struct named_series *named, const struct page_r
         result->refused_count++;
         return;
     }
-    result->times            = span_hull(result->times, times);
+    result->times                 = span_hull(result->times, times);
     struct kept_series *s         = named->series;
     struct summary      own       = rows_get(st, row->table, s, row->index);
     const bool          is_marked = !span_is_empty(outdated_find(st, s, times));

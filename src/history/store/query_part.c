@@ -212,8 +212,8 @@ count_joined_readings(struct query_part *p, const struct kept_series *other, str
                          {is_field_of, other},
                          .held           = source_find_held(p->source, p->twin->topic),
                          .applies_points = true};
-    uint64_t count = 0;
-    double   sum   = 0;
+    uint64_t    count = 0;
+    double      sum   = 0;
     for (; scan_next(p->st, other->topic, &scan); p->work += WINDOW_WORK)
         for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
              s++)

@@ -280,9 +280,9 @@ scan_next(struct statistics *st, const struct kept_topic *t, struct scan *scan)
                               b ? time_max(b->times.from, rest.from) : FAR_MS);
         if (ms >= times.until || (t && st->error != ERR_OK))
             return false;
-        struct window w = {&scan->samples,
+        struct window w  = {&scan->samples,
                            ms > scan->next.ms ? (struct sample){.ms = ms} : scan->next,
-                           .until = {.ms = time_min(span_around(ms, DAY_MS).until, times.until)}};
+                            .until = {.ms = time_min(span_around(ms, DAY_MS).until, times.until)}};
         w.fields         = scan->fields;
         w.applies_points = scan->applies_points;
         fill_window(st, t, scan, &w);

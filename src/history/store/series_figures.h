@@ -22,7 +22,7 @@ struct series_figures {
     struct ranked_course *ranked; /* all courses, in the order in which they are folded */
     size_t                fold_at;
     uint32_t              omitted_count; /* of the silent series for which the answer has no room */
-    bool                  is_approximate; /* one of the folded courses is */
+    bool                  is_approximate;                  /* one of the folded courses is */
     bool                  has_leaps, has_ignored_readings; /* likewise */
 };
 
