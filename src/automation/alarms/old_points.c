@@ -1,6 +1,5 @@
 #include "automation/alarms/old_points.h"
 
-#include "automation/alarms/freshness.h"
 #include "automation/expressions/fields.h"
 #include "base/mem.h"
 
@@ -55,7 +54,8 @@ obtain_row(struct automaton *a, struct str topic)
     return r;
 }
 
-/* A newer point that has only the battery's level must not hide a temperature. */
+/* A newer point that has only the battery's level must not hide a temperature.  Neither must one
+ * that has only some fields of the condition, and so leaves its result open. */
 static bool
 belongs_to_series(struct automaton *a, const struct entry *e)
 {
@@ -68,7 +68,7 @@ belongs_to_series(struct automaton *a, const struct entry *e)
     if (!bridge_rules_match(&a->rules, e->topic))
         return a->devices && filters_match(a->devices, e->topic);
     const struct expression_result when = expression_run(a->condition, e, &ignored);
-    if (!when.is_null || freshness_shows_field(&when))
+    if (!when.is_null || when.has_placeholder || (when.has_field && !when.lacks_field))
         return true;
     return a->ending && !expression_run(a->ending, e, &ignored).is_null;
 }

@@ -128,6 +128,15 @@ SCENARIO(a_newer_point_of_another_field_or_tag_hides_nothing)
     expect_text(states(A), "on");
 }
 
+/* Two writers with their own delays would keep such an alarm silent for good. */
+SCENARIO(a_newer_point_that_leaves_the_condition_open_hides_nothing)
+{
+    start_with(1, section("when = value('t') > 30 OR value('u') > 80\n"));
+    write_point(A, "room u=10", 0);
+    write_point(A, "room t=40", 5 * SECOND_MS);
+    expect_text(states(A), "on");
+}
+
 SCENARIO(a_point_from_the_future_hides_no_later_one)
 {
     start_with(1, section(WARM));
