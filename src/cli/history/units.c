@@ -67,6 +67,24 @@ refuse_other_unit(struct history_input *in, const struct spool_name *field, stru
 
 /* ---- scales ---- */
 
+static bool
+are_close(double a, double b)
+{
+    return fabs(a - b) <= 1e-12 * fabs(a);
+}
+
+/* Any other factor corrects wrong readings, and says nothing about the unit. */
+static bool
+converts_unit(double factor)
+{
+    static const double ratios[] = {100, 1e3, 1e6, 1e9, 1e12, 0x1p10, 0x1p20, 0x1p30, 0x1p40,
+                                    7,   24,  60,  168, 1440, 3600,   10080,  86400,  604800};
+    for (size_t i = 0; i < sizeof ratios / sizeof *ratios; i++)
+        if (are_close(ratios[i], factor) || are_close(1 / ratios[i], factor))
+            return true;
+    return false;
+}
+
 /* The readings that a name has after its rename stay with it, but they still come from the same
  * device.  So they keep the scale of the last moment before the rename. */
 static void
@@ -83,14 +101,16 @@ find_scale(const struct renames *all, struct series_name name, struct scale *s)
             const struct rename *r = own[i];
             if (r && r->state == RENAME_WORKS && !onward)
                 onward = r;
-            else if (r && r->state == RENAME_IN_PLACE && r->until_ms >= until_ms)
+            if (!r || r->state != RENAME_IN_PLACE || !converts_unit(r->factor))
+                continue;
+            if (r->until_ms >= until_ms)
                 s->factor *= r->factor;
-            else if (r && r->state == RENAME_IN_PLACE)
+            else
                 s->change[s->change_count++] = (struct unit_change){r->until_ms, r->factor};
         }
         if (!onward)
             return;
-        s->factor *= onward->factor > 0 ? onward->factor : 1;
+        s->factor *= converts_unit(onward->factor) ? onward->factor : 1;
         until_ms           = time_min(until_ms, onward->until_ms);
         s->last_name.topic = onward->to.topic;
         s->last_name.field = onward->to.field.p ? onward->to.field : s->last_name.field;
@@ -110,12 +130,6 @@ scale_changes_within(const struct scale *s, struct span times)
         if (s->change[i].until_ms > times.from && s->change[i].until_ms < times.until)
             return true;
     return false;
-}
-
-static bool
-are_close(double a, double b)
-{
-    return fabs(a - b) <= 1e-12 * fabs(a);
 }
 
 /* ---- labels ---- */

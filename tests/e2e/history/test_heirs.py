@@ -229,6 +229,15 @@ def test_an_import_finds_the_unit_under_the_other_name(broker: Broker) -> None:
     assert chart(broker, "b") == chart(broker, "d") == [1000, 2000]
 
 
+@pytest.mark.parametrize("old", ["m", "earlier"])
+def test_a_calibration_is_no_change_of_unit(broker: Broker, old: str) -> None:
+    # Broken if a factor that corrects a meter's past is also applied to the true readings of later imports.
+    import_text(broker, table((START, "100 kWh")), "--topic", old)
+    rename(broker, old, "m", "--factor", "1.5")
+    import_text(broker, table((CUTOFF + DAY, "200 kWh")), "--topic", "m")
+    assert chart(broker, "m") == [150, 200]
+
+
 def test_an_import_does_not_guess_the_time_of_a_unit(broker: Broker) -> None:
     # Broken if a unit is applied to the wrong side of a change, because only the row that has both sides is left.
     import_text(broker, table((CUTOFF + 100, "1000 Wh")), "--topic", "m")
