@@ -420,6 +420,23 @@ is_redundant(const struct hook_sender *h, const struct hook_job *job)
                                                      mono_since(server_now(h->server), opening));
 }
 
+/* Returns true if the job may be sent now.  Otherwise it goes back into the queue, or is finished.
+ */
+static bool
+pass_flap_control(struct hook_sender *h, struct hook_job *job)
+{
+    if (hook_queue_defer(&h->queue, job, server_now(h->server))) {
+        hook_queue_release(&h->queue, job);
+        return false;
+    }
+    if (is_redundant(h, job)) {
+        finish_job(h, job);
+        return false;
+    }
+    hook_flaps_on_sending(&h->queue.flaps, &job->state);
+    return true;
+}
+
 /* Reduces a fetched request to at most `most` messages.  The request ends before the first message
  * that is not in the cache or does not fit, so that no later one overtakes that message. */
 static void
@@ -449,12 +466,7 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
         } else if (job->lane != 0 && hook_audit_hides(h->audit, e)) {
             hook_audit_on_accepted(h->audit, job);
             finish_job(h, job);
-        } else if (hook_queue_defer(&h->queue, job, server_now(h->server))) {
-            hook_queue_release(&h->queue, job);
-        } else if (is_redundant(h, job)) {
-            finish_job(h, job);
-        } else {
-            hook_flaps_on_sending(&h->queue.flaps, &job->state);
+        } else if (pass_flap_control(h, job)) {
             r->job[kept++] = job;
             bytes += hook_cache_size_of(e);
         }
