@@ -238,6 +238,7 @@ choose_old_names(struct influx_run *r)
     return has_any;
 }
 
+/* The point may also be inherited itself, and its old name then loses it. */
 static void
 warn_of_heir(struct influx_run *r, const struct feed *feed, uint32_t field, int64_t ms)
 {
@@ -245,14 +246,16 @@ warn_of_heir(struct influx_run *r, const struct feed *feed, uint32_t field, int6
         return;
     const struct series_name heir =
         find_heir(r, (struct series_name){feed->leg.to, r->field[field]}, span_around(ms, 1));
-    if (heir.topic.n == 0)
+    const struct influx_series *old = sources_find_written(r, feed->leg.from);
+    if (heir.topic.n == 0 && old && old->is_chosen)
         return;
     struct buf name = {0};
-    series_name_write(heir, &name);
+    series_name_write(heir.topic.n > 0 ? heir : (struct series_name){.topic = feed->leg.from},
+                      &name);
     const struct str shown =
         name.n <= HEIR_BYTES_MAX ? buf_str(&name) : influx_shorten(buf_str(&name));
     influx_warn(r, WARNING_HEIRS,
-                "the series that have inherited these points by a rename lose them, too, such as "
+                "the series that share these points by a rename lose them, too, such as "
                 "%.*s",
                 STR_ARG(shown));
     buf_fini(&name);

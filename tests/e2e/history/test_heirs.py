@@ -101,6 +101,14 @@ def test_a_deletion_with_a_time_warns_of_an_heir(cluster: Cluster, kept: str) ->
     assert count(broker, "Wh") == 1
 
 
+def test_a_deletion_with_a_time_warns_of_an_old_name(broker: Broker) -> None:
+    # Broken if a deletion in the new name empties the old one in silence.
+    write_old_and_new(broker)
+    assert "rename" not in str(ask(broker, f"DELETE FROM Wh WHERE time >= {CUTOFF}s"))
+    assert HOME + "kWh/id=a" in str(ask(broker, f"DELETE FROM Wh WHERE time < {CUTOFF}s").get("messages"))
+    assert count(broker, "kWh") == 0
+
+
 @pytest.mark.ci
 def test_only_an_administrator_learns_the_name_of_an_heir(cluster: Cluster) -> None:
     broker = rights.start_closed(cluster, "--statistics", "10y")
