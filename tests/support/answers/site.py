@@ -77,8 +77,9 @@ class Site:
     def start(self, program):
         self.program = program
         for broker in self.brokers:
-            broker.program = program
-            broker.start(ready=False)
+            if not broker.is_running():
+                broker.program = program
+                broker.start(ready=False)
         for broker in self.brokers:
             broker.wait_ready(PATIENCE_S)
         self.cluster.wait_linked(PATIENCE_S)
@@ -98,6 +99,14 @@ class Site:
         self.machine.sleep(ASKED - int(time.time()) - self.machine.wrong - self.machine.slept)
         self.endpoint.requests.clear()
         self.is_office_open = True
+
+        def runs_all_sections():
+            return all(section["state"] != "standby" for section in self.b.cluster()["connectors"])
+
+        # A section stays with the broker that runs it first, and the answers name that broker.
+        self.b.program = program
+        self.b.start(ready=False).wait_ready(PATIENCE_S)
+        wait_for(runs_all_sections, PATIENCE_S, "the second broker to run the sections")
         self.start(program)
 
     def settle(self):
