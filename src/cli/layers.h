@@ -22,7 +22,7 @@ struct layer_command {
     int (*run)(int argc, char **argv);
 };
 
-/* What `hearsay delete` is about to delete. */
+/* A deletion that `hearsay delete` is about to make. */
 struct layer_deletion {
     const char        *filter;  /* NULL for a deletion by ids */
     const char        *field;   /* NULL unless only readings are removed */

@@ -14,7 +14,7 @@ enum {
 #define IS_IN_SEARCH TIMER_REPEAT
 #define IS_FOUND TIMER_SOON
 
-/* What a row knows of its newest point. */
+/* The alarm's knowledge of a series' newest point. */
 enum knowledge {
     KNOWS_NOTHING, /* the log may have a newer one */
     KNOWS_AGE,

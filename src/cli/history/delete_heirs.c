@@ -16,7 +16,7 @@ struct search {
     struct arena                 arena;
     struct buf                  *out;
 
-    /* What the dry run has shown. */
+    /* The losses that the dry run has shown. */
     struct buf parts; /* of struct series_part */
     bool       has_messages;
     bool       is_partial; /* further series may lose readings */
