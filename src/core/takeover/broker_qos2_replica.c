@@ -103,8 +103,10 @@ broker_spare(struct broker *b, const struct fact *f)
     uint8_t          flags = omit_checkpointed_marks(b, what);
     uint64_t bytes = REPLICA_FIXED_BYTES + what->body.n + what->sent_count * sizeof(struct mark) +
                      what->seen_count * sizeof(struct mark);
-    enum err e       = ERR_NOTFOUND;
-    what->seen_stamp = b->journal.durable_stamp; /* see raise_checkpoint_stamp() */
+    enum err e = ERR_NOTFOUND;
+    /* see raise_checkpoint_stamp() */
+    what->seen_stamp =
+        f->spare.restored_stamp != 0 ? f->spare.restored_stamp : b->journal.durable_stamp;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct replica_flow *to = &b->takeover.replica_flow[i];
         if (!can_send_replica(b, i))

@@ -603,7 +603,7 @@ locate_give(struct broker *b, struct give *g)
     list_remove(&g->in);
     if (g->lsn > b->journal.lsn + 1)
         g->lsn = b->journal.lsn + 1;
-    if (g->lsn > 0)
+    if (g->lsn > 0 && h->seen_stamp == 0)
         h->seen_stamp = b->journal.stamp;
     if (find_seen(b, g))
         g->lsn = 0;

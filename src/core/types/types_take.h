@@ -161,6 +161,9 @@ struct client_replica {
      * replica of the client, unless that replica has a higher stamp; HANDOVER_NOTHING only deletes
      * it. */
     const struct handover *what;
+    /* The replica's progress (session_copy.h) if its client has not connected since the broker's
+     * start.  Otherwise 0, and the progress is that of the broker's disk. */
+    uint64_t restored_stamp;
 };
 /* EFFECT_SPARED: a peer has kept the replica with this serial, or has carried out the deletion.
  * Key 0 means that a link has closed, and that no peer that can keep replicas is linked now. */

@@ -610,6 +610,15 @@ mqtt_is_restored(const struct mqtt_session *s)
     return s->ownership.state == OWNED_RESTORED;
 }
 
+/* If the client has not connected since this broker's start, each copy of the session is only as
+ * recent as the disk was then.  Returns the highest Lamport time on that disk, or else 0. */
+static inline uint64_t
+mqtt_restored_stamp(const struct mqtt_session *s)
+{
+    const uint64_t start_stamp = server_mqtt(s->server)->start_stamp;
+    return s->ownership.stamp <= start_stamp ? start_stamp : 0;
+}
+
 /* Returns the state of the session's connection, or NULL if the client is offline. */
 static inline struct mqtt_conn *
 mqtt_conn_of(const struct mqtt_session *s)

@@ -311,6 +311,31 @@ SCENARIO(a_cloned_session_that_has_moved_does_not_outrank_its_replica)
     resume_at_clone(A);
 }
 
+/* A silent client leaves both the session and its clone lent.  The clone would take the peer's
+ * later copy for a replica of its own, and send a QoS 2 message again under a new id. */
+SCENARIO(a_cloned_session_does_not_outrank_its_lent_original)
+{
+    start_cluster(2);
+    struct actor *app = connects(A, "client=app expiry=3600");
+    subscribes(app, "filter=t qos=2");
+    struct actor *meter = connects(A, "client=meter");
+    stop_broker(B);
+    publishes(meter, "topic=t payload=early qos=2");
+    uint16_t early = receives(app, "PUBLISH payload=early");
+    world_run_for(2000);
+    disk_back_up(A);
+    disk_restore(B, A);
+    publishes(meter, "topic=t payload=late qos=2");
+    uint16_t late = receives(app, "PUBLISH payload=late");
+    start_broker(B);
+    await_cluster();
+    closes(app);
+    world_run_for(100);
+    reconnects(app, B, "present=1");
+    receives(app, "PUBLISH payload=early id=%u", early);
+    receives(app, "PUBLISH payload=late id=%u", late);
+}
+
 /* A copy of a broker's disk that ran alone with a clock that was ahead would win with the record
  * that it wrote at its start.  The client would get again what it had got since the copy. */
 SCENARIO(a_cloned_session_does_not_outrank_a_later_connection)

@@ -26,7 +26,8 @@ send_replica(struct mqtt_session *s)
     struct handover_reply reply   = {0};
     struct vector         seen    = {0};
     if (has_marks(&s->flights) && mqtt_position_sent(s, &seen, &reply.what.seen_stamp)) {
-        const struct client_replica spare = {s->hash, ++mqtt->replicas->serial, &reply.what};
+        const struct client_replica spare = {s->hash, ++mqtt->replicas->serial, &reply.what,
+                                             mqtt_restored_stamp(s)};
         mqtt_session_pack(mqtt, s, &reply);
         reply.what.kind       = HANDOVER_LENT;
         reply.what.stamp      = s->ownership.stamp;
@@ -156,7 +157,7 @@ mqtt_replica_end(struct mqtt_session *s)
     const struct handover none = {.kind = HANDOVER_NOTHING, .stamp = s->ownership.stamp};
     if (s->replica->is_sent && !mqtt_is_lent(s))
         mqtt_edit_replica(s)->is_sent =
-            server_send_qos2_replica(s->server, &(struct client_replica){s->hash, 0, &none});
+            server_send_qos2_replica(s->server, &(struct client_replica){s->hash, .what = &none});
 }
 
 void

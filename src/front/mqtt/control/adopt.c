@@ -397,9 +397,8 @@ describe_own(const struct mqtt_session *own, const struct handover *theirs, uint
     struct session_copy copy        = {HANDOVER_SESSION, own->ownership.stamp, UINT64_MAX};
     uint64_t            start_stamp = server_mqtt(own->server)->start_stamp;
     /* The session may have come with a copy of another broker's disk, while its connection went on
-     * there.  A replica that this process has sent is no sign of that. */
-    if (copy.stamp <= start_stamp && their_id == own->id &&
-        (theirs->kind == HANDOVER_SESSION || !own->replica->is_sent))
+     * there. */
+    if (copy.stamp <= start_stamp && their_id == own->id)
         copy.progress = start_stamp;
     /* A later state, in whatever form, shows that the local session is itself only a copy. */
     struct session_copy later = session_copy_of(theirs);

@@ -53,6 +53,9 @@ pack_with_position(struct mqtt_server *mqtt, struct mqtt_session *s, struct hand
     replace_removed_lsn(s);
     mqtt_session_pack(mqtt, s, reply);
     reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(mqtt->server);
+    if (mqtt_is_lent(s)) /* core compares the copy with a replica before it translates the lsn */
+        reply->what.seen_stamp =
+            mqtt_restored_stamp(s) != 0 ? mqtt_restored_stamp(s) : server_stamp(s->server);
     if (!s->resumes_by_vector)
         return;
     reply->lsn             = 0;
