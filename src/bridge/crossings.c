@@ -18,6 +18,13 @@ crossing_outranks(const struct crossing *row, const struct entry *e)
            (e->lamport == row->lamport && e->mark.stream < row->stream);
 }
 
+bool
+crossing_yields_to(const struct crossing *row, const struct entry *e)
+{
+    return e->lamport > row->lamport ||
+           (e->lamport == row->lamport && row->way == CROSSED_OUT && e->mark.stream > row->stream);
+}
+
 struct crossing *
 crossings_find(const struct crossings *all, struct str topic)
 {

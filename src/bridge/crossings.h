@@ -51,6 +51,9 @@ typedef bool crossing_test(const struct crossing *row, const void *ctx);
 uint64_t crossing_hash(struct str body);
 /* Returns true if the message loses against the one that has crossed last. */
 bool crossing_outranks(const struct crossing *row, const struct entry *e);
+/* Returns true if the message wins against that one.  The stream of an incoming message may not be
+ * known yet, so only an outgoing one can lose a tie. */
+bool crossing_yields_to(const struct crossing *row, const struct entry *e);
 
 /* Both take a topic of the far side.  A row stays valid until the next crossings_prune(). */
 struct crossing *crossings_find(const struct crossings *all, struct str topic);

@@ -349,7 +349,7 @@ retained_load_outgoing(struct bridge *b, const struct entry *e)
         note_unsent_change(row, e);
         return;
     }
-    if (row->lamport != e->lamport)
+    if (crossing_yields_to(row, e))
         note_crossing(b, row, e, CROSSED_OUT);
     /* With two runners, a message that has lost against this empty one may have crossed after it.
      * The resend leaves out cleared topics, and only a topic that also comes in gets an offer. */
@@ -394,7 +394,7 @@ retained_copy(struct bridge *b, const struct entry *e)
         return;
     /* A crossing on this connection settles the topic, unless a later change was lost in a gap. */
     bool is_settled = row->received_round >= first || row->accepted_round >= first;
-    bool is_missed  = e->live == 0 && e->lamport > row->lamport && !bridge_has_brought(b, e);
+    bool is_missed  = e->live == 0 && crossing_yields_to(row, e) && !bridge_has_brought(b, e);
     if ((!is_settled || is_missed) && may_copy(b, row, e))
         backlog_add_copy(b, e);
 }

@@ -605,4 +605,36 @@ SCENARIO(a_change_that_ages_out_behind_a_backlog_is_copied)
     expect_text(retained(HUB, "t/door"), "closed");
 }
 
+/* The resend would take a winner for the message that has crossed, if only their streams differ. */
+static void
+age_out_a_change_with_the_same_stamp(uint32_t runner)
+{
+    const uint32_t other = A + B - runner;
+    open_site(2);
+    for (uint32_t i = A; i <= B; i++)
+        machine_set_option(i, "retention", "5s");
+    set_bridge(runner, HUB, "out = t");
+    start_pair_with_high_stamps();
+    start_broker(HUB);
+    expect_soon(retained(other, STATE), "1");
+    world_run_for(10000);
+    net_isolate(1u << other);
+    retain(runner, "t", "sent");
+    retain(other, "t", "missed");
+    world_run_for(30000);
+    net_heal_all();
+    world_run_for(30000);
+    expect_text(retained(HUB, "t"), retained(runner, "t"));
+}
+
+SCENARIO(a_tie_that_ages_out_is_copied_by_the_first_broker)
+{
+    age_out_a_change_with_the_same_stamp(A);
+}
+
+SCENARIO(a_tie_that_ages_out_is_copied_by_the_second_broker)
+{
+    age_out_a_change_with_the_same_stamp(B);
+}
+
 SCENARIOS_MAIN
