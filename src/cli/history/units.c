@@ -85,8 +85,8 @@ converts_unit(double factor)
     return false;
 }
 
-/* The readings that a name has after its rename stay with it, but they still come from the same
- * device.  So they keep the scale of the last moment before the rename. */
+/* A device may go on publishing under its old name after the rename.  Its unit has not changed, so
+ * those readings keep the scale of the last moment before the rename. */
 static void
 find_scale(const struct renames *all, struct series_name name, struct scale *s)
 {
@@ -148,8 +148,9 @@ has_label(const struct history_input *in, struct series_name name)
            (history_knows_field(in, name.topic, name.field) || influx_topic_has_prefix(name.topic));
 }
 
-/* Finds the name whose label gives the series its unit: its own, or else another name of its chain
- * from which a factor separates it.  The topic is empty if there is none. */
+/* Returns the name whose label records the unit for this series.  That is the series' own name if
+ * it has a label.  Otherwise it is a labelled name that a rename with a factor links to the series.
+ * The result's topic is empty if there is no such name. */
 static struct series_name
 find_labelled_name(const struct history_input *in, const struct spool_name *field,
                    const struct scale *own)
@@ -379,17 +380,20 @@ times_of(const struct spool_series *x)
     return (struct span){time_index(x->first_ns, NS_PER_MS), time_index(x->last_ns, NS_PER_MS) + 1};
 }
 
-/* Returns the factor of the chart's unit by the label of this name, or 0 if it does not tell. */
+/* Returns the factor of the chart's unit by the label of this name, or 0 if it does not tell.
+ * `last_scale` is the scale at the file's last reading. */
 static double
-find_labelled_factor(struct inquiry *q, const struct spool_name *field, struct series_name name)
+find_labelled_factor(struct inquiry *q, const struct spool_name *field, struct series_name name,
+                     double last_scale)
 {
-    const struct unit own = field->series->unit;
+    const struct unit own  = field->series->unit;
+    struct unit       unit = own;
     for (int attempt = 0; attempt < 2; attempt++) {
         const struct label label =
             labels_peek_unit(&q->in->labels, name.topic, name.field, attempt == 0);
         const bool is_own =
             label_has_text(&label, own.name) || unit_is_synonym(label.text, own.name);
-        const struct unit unit = is_own ? own : unit_parse(label.text);
+        unit = is_own ? own : unit_parse(label.text);
         if (!str_eq(unit.base, own.base)) {
             (is_given_unit(q->in, own.name) ? note_other_unit : refuse_other_unit)(q->in, field,
                                                                                    unit.name);
@@ -399,13 +403,14 @@ find_labelled_factor(struct inquiry *q, const struct spool_name *field, struct s
         if (scale > 0)
             return unit.factor / scale;
     }
-    if (!is_given_unit(q->in, own.name))
-        history_refuse(q->in,
-                       "a rename's factor changes the unit of %.*s#%.*s, and the broker no longer "
-                       "knows for which times the unit of an earlier import holds: give --unit "
-                       "with the unit that the series has at the file's last reading",
-                       STR_ARG(field->topic->text), STR_ARG(field->text));
-    return 0;
+    if (is_given_unit(q->in, own.name))
+        return 0;
+    history_warn(q->in,
+                 "a rename's factor changes the unit of %.*s#%.*s, and the broker no longer knows "
+                 "for which times an earlier import's unit holds. That unit, %.*s, is taken to "
+                 "hold at the file's last reading; if that is wrong, import again with --unit",
+                 STR_ARG(field->topic->text), STR_ARG(field->text), STR_ARG(unit.name));
+    return unit.factor / last_scale;
 }
 
 /* Returns the factor of the chart's unit.  Without a label, or if --unit contradicts it at both
@@ -416,8 +421,8 @@ choose_chart_factor(struct inquiry *q, const struct spool_name *field, const str
     const struct spool_series *x        = field->series;
     const struct span          times    = times_of(x);
     const struct series_name   labelled = find_labelled_name(q->in, field, s);
-    const double known = labelled.topic.n > 0 ? find_labelled_factor(q, field, labelled) : 0;
-    const double first = scale_at(s, times.from), last = scale_at(s, times.until - 1);
+    const double               first = scale_at(s, times.from), last = scale_at(s, times.until - 1);
+    const double known = labelled.topic.n > 0 ? find_labelled_factor(q, field, labelled, last) : 0;
     if (!is_given_unit(q->in, x->unit.name)) {
         if (known == 0 && q->in->failure == ERR_OK && scale_changes_within(s, times))
             history_warn(q->in,

@@ -246,14 +246,15 @@ def test_a_calibration_is_no_change_of_unit(broker: Broker, old: str) -> None:
     assert chart(broker, "m") == [150, 200]
 
 
-def test_an_import_does_not_guess_the_time_of_a_unit(broker: Broker) -> None:
-    # Broken if a unit is applied to the wrong side of a change, because only the row that has both sides is left.
+def test_an_import_warns_if_the_time_of_a_unit_is_unknown(broker: Broker) -> None:
+    # Broken if an import that 0.5.0 stored fails, or is silent, when only the row with both sides of a change is left.
     import_text(broker, table((CUTOFF + 100, "1000 Wh")), "--topic", "m")
     rename(broker, "m", "m", "--factor", "1000", at=CUTOFF + 100)
     settle(broker)
     drop_single_readings(broker)
     later = table((CUTOFF + DAY, "2 kWh"))
-    assert "give --unit" in import_text(broker, later, "--topic", "m", code=1)
+    assert "import again with --unit" in import_text(broker, later, "--topic", "m", "--quiet")
+    assert chart(broker, "m")[-1] == 2000
     import_text(broker, later, "--topic", "m", "--unit", "Wh")
     import_text(broker, table((CUTOFF + 2 * DAY, "3 kWh")), "--topic", "m")
     assert chart(broker, "m")[-2:] == [2000, 3000]
