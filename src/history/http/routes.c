@@ -215,7 +215,8 @@ static const struct api_field block[] = {
 static const struct api_field readings[] = {
     {"blocks", "Block[]", "may be empty, also before the last page"},
     {"state", "string", "of the statistics; unless it is ok, readings may be missing"},
-    {"bare_since?", "time", "the start of the page's first hour of which only sums are left"},
+    {"bare_since?", "time",
+     "the start of the page's first hour that is outdated, or has only sums"},
     {"bare_until?", "time", "the end of the last such hour"},
     {"next?", "string", "the parameter from for the next page"},
     {0},

@@ -4,7 +4,7 @@
 #include "core/topics/filter.h"
 #include "history/decode/influx_topic.h"
 #include "history/decode/line_writer.h"
-#include "history/store/keeper.h"
+#include "history/store/outdated.h"
 
 enum { PAGE_BYTES = 256 << 10, PAGE_WORK = 50000, STATEMENT_WORK = 30 }; /* a reading is 1 */
 
@@ -67,6 +67,8 @@ note_bare_hours(struct exporter *x, const struct kept_topic *t, struct span hour
             counted[time_index(ms, HOUR_MS) - first] +=
                 rows_get_steps(st, s, time_index(ms, HOUR_MS), steps).count;
         x->work += STATEMENT_WORK;
+        /* An outdated hour lacks readings even if it has no row that counts them. */
+        x->page->bare = span_hull(x->page->bare, span_common(outdated_find(st, s, hours), hours));
     }
     for (int i = 0; i < HOURS_A_DAY; i++)
         if (counted[i] > found[i] && span_meets(hours, row_span(HOURS, first + i)))

@@ -297,6 +297,7 @@ SCENARIO(a_lone_broker_says_that_a_deletion_took_a_whole_row)
     delete_minutes(A, 20, 60);
     settle();
     expect_text(hour_at(A, 0), "0 0 outdated");
+    expect_that(*ask(A, "GET /readings?filter=$influx/%23", "bare_since"));
     delete_minutes(A, 0, 60);
     settle();
     expect_quiet_hour(A, 0, "0 0");
