@@ -2,8 +2,8 @@
  *
  * The file $DISK_SHIM holds words, asked before each call on a file named broker.db*:
  *
- *   write-eio      pwrite fails with EIO        write-enospc   ... with ENOSPC
- *   wal-eio        pwrite to the WAL alone      fsync-eio      fsync and fdatasync fail
+ *   write-enospc   pwrite fails with ENOSPC     fsync-eio      fsync and fdatasync fail
+ *   wal-eio        pwrite to the WAL fails with EIO
  *   wal-trap=TEXT  turns into wal-eio at the first write to the WAL that contains TEXT
  *   read-only      whatever writes fails with EROFS, and statvfs says so
  *   fsync-waits    fsync and fdatasync wait as long as that stands there; the first that does
@@ -73,7 +73,7 @@ fails(int fd)
 {
     if (!is_ours(fd, ""))
         return 0;
-    if (says("write-eio") || (says("wal-eio") && is_ours(fd, "-wal")))
+    if (says("wal-eio") && is_ours(fd, "-wal"))
         errno = EIO;
     else if (says("write-enospc"))
         errno = ENOSPC;

@@ -235,8 +235,8 @@ an_advance_between_two_devices_is_noted(void **state)
     }
 }
 
-/* Broken if an increase leaves out readings that may be real without noting it, or notes those
- * that cannot change it. */
+/* An increase has to say so if it ignores a reading that may be real.  Broken if that note is
+ * missing, or if it appears although the ignored reading cannot change the result. */
 static void
 ignored_readings_are_noted(void **state)
 {

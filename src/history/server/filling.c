@@ -244,7 +244,7 @@ on_answered(struct statistics_job *job, struct server *s)
     free_received(s->statistician->filling, r);
 }
 
-/* Until it has fetched the missed readings, a broker does not know which of its rows lack them. */
+/* A broker cannot vouch for its rows while it is still fetching the readings that it has missed. */
 static bool
 is_finding_outdated_rows(const struct server *s)
 {

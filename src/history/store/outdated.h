@@ -9,8 +9,9 @@
  *     an import                       the same, but one that replaces the whole hour leaves no mark
  *     an undo, or a deletion          the row goes, and the mark asks for its remainder
  *
- * A broker that has missed messages does not know which rows they have changed.  It is *unsure* of
- * all their times, until it has compared its rows with those of the peers.
+ * A broker that has missed messages does not know which rows they have changed.  So the broker is
+ * *unsure* of every row that those messages may concern, until it has compared its rows with those
+ * of the peers.
  *
  * A peer *vouches* for an hour that it has neither marked nor is unsure of.  A mark ends after a
  * pass (pages.h) from such a peer, or with a deletion or an import of the whole hour.  If two
@@ -51,8 +52,8 @@ void outdated_limit_unsure(struct statistics *st, struct span times);
 bool outdated_check_rows(struct statistics *st, struct kept_topic *t, int64_t ms);
 /* Call it when a row of the topic may have become bare. */
 void outdated_forget_checks(struct statistics *st, struct kept_topic *t);
-/* Call it before a sample joins the blocks, unless it is added to its rows, too.  `t` may be NULL.
- */
+/* Marks the bare rows that the sample should have changed.  Call it before a sample is stored in a
+ * block, unless the caller also adds the sample to its rows.  `t` may be NULL. */
 void outdated_note_sample(struct statistics *st, struct kept_topic *t, const struct sample *s,
                           enum sample_source source);
 /* An import calls the first instead for each of its points, and the second after it has derived the
