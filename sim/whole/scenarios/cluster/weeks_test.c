@@ -468,3 +468,39 @@ SCENARIO(a_cursor_is_covered_although_a_peer_still_has_a_retired_stream)
 }
 
 SCENARIOS_MAIN
+
+/* B is supplied with a value whose stream has retired, so A reports no gap for it.  A session that
+ * leaves B before B has caught up would never get that value. */
+SCENARIO(a_session_that_leaves_a_returning_broker_gets_the_supplied_values)
+{
+    struct actor *cache[40];
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(2);
+    for (int i = 0; i < 40; i++) {
+        cache[i] = connects(B, "client=cache-%d expiry=4294967295", i);
+        subscribes(cache[i], "filter=t qos=1");
+        acknowledges(cache[i], true);
+        disconnects(cache[i]);
+    }
+    stop_broker(B);
+    expect_http(201, A, "POST /topics/t\nHearsay-Retain: 1", "value");
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(20000);
+    world_leap(8 * DAY_MS);
+    expect_within(600000, (world_run_for(1000), is_text(stored(A, "t"), "")));
+    world_run_for(20000);
+    for (int i = 0; i < 100; i++)
+        expect_http(201, A, "POST /topics/other", text_of("%02000d", i));
+
+    net_narrow(A, B, 100000);
+    start_broker(B);
+    for (int i = 0; i < 40; i++) {
+        world_run_for(50);
+        reconnects(cache[i], A, NULL);
+    }
+    world_run_for(20000);
+    for (int i = 0; i < 40; i++)
+        expect_that(strstr(payloads(cache[i]), "value") != NULL);
+}

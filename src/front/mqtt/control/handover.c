@@ -19,6 +19,7 @@
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/restart.h"
 #include "front/mqtt/control/takeover.h"
+#include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/owed.h"
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
@@ -51,6 +52,7 @@ static void
 pack_with_position(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
 {
     replace_removed_lsn(s);
+    mqtt_retained_on_departure(s);
     mqtt_session_pack(mqtt, s, reply);
     reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(mqtt->server);
     if (mqtt_is_lent(s)) /* core compares the copy with a replica before it translates the lsn */

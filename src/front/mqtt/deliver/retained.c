@@ -200,12 +200,18 @@ needs_pass_for_past(const struct mqtt_session *s, const struct subscription *sub
                        subscription->past_sent_lsn < past.last_lsn;
     bool lacks_supplied =
         subscription->supplied_sent > 0 && subscription->supplied_sent < past.last_supplied;
-    return past.phase == PAST_NONE && !subscription->refuses_retained &&
-           (has_skipped || lacks_supplied);
+    return !subscription->refuses_retained && (has_skipped || lacks_supplied);
 }
 
 void
 mqtt_retained_request_skipped(struct mqtt_session *s)
+{
+    if (server_past(s->server).phase == PAST_NONE)
+        mqtt_retained_on_departure(s);
+}
+
+void
+mqtt_retained_on_departure(struct mqtt_session *s)
 {
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {
         struct subscription *subscription = s->subscriptions.at[i];

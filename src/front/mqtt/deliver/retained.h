@@ -61,6 +61,9 @@ void mqtt_retained_request_skipped(struct mqtt_session *s);
 void mqtt_retained_request_removed(struct mqtt_session *s);
 /* Schedules the supplied messages for a session from another broker that may have missed them. */
 void mqtt_retained_on_arrival(struct mqtt_session *s);
+/* Schedules the same passes as mqtt_retained_request_skipped(), without waiting for the rest of the
+ * past, so that the image of a session that moves away lists them. */
+void mqtt_retained_on_departure(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
  * left, or if they have to follow the backlog (absence.h, past.h).  mqtt_deliver() calls this
