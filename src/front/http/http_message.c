@@ -14,15 +14,19 @@
 struct message_read {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     http_message_found  *found;
-    struct entry         copy; /* has no blob until the message is found */
+    size_t               body_bytes;
+    struct buf           copies; /* an array of struct entry */
 };
 
 static bool
 copy_message(struct range_visitor *v, const struct entry *e)
 {
     struct message_read *read = (struct message_read *)v;
-    if (!topic_is_internal(e->topic))
-        read->copy = http_message_copy(e, e->body.n);
+    if (topic_is_internal(e->topic))
+        return true;
+    const struct entry copy =
+        http_message_copy(e, e->body.n < read->body_bytes ? e->body.n : read->body_bytes);
+    buf_append(&read->copies, (struct str){(const uint8_t *)&copy, sizeof copy});
     return true;
 }
 
@@ -43,16 +47,21 @@ http_message_copy(const struct entry *e, size_t body_bytes)
 static void
 on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
-    struct message_read *read = (struct message_read *)v;
+    struct message_read *read  = (struct message_read *)v;
+    const struct entry  *copy  = (const void *)read->copies.p;
+    size_t               count = read->copies.n / sizeof *copy;
     if (http_range_end(c, result))
-        read->found(c, read->copy.blob ? &read->copy : NULL);
-    blob_drop(read->copy.blob);
+        read->found(c, count > 0 ? copy : NULL, count);
+    for (size_t i = 0; i < count; i++)
+        blob_drop(copy[i].blob);
+    buf_fini(&read->copies);
     mem_free(read);
 }
 
 /* The read begins at the oldest message that `after` does not cover, so that covers all others. */
 void
-http_message_read(struct conn *c, struct mark id, http_message_found *found)
+http_message_read_run(struct conn *c, struct mark first, uint64_t last_seq, size_t body_bytes,
+ http_message_found *found)
 {
     struct message_read *read  = mem_new(sizeof *read);
     struct vector        after = {0}, upto = {0};
@@ -66,13 +75,20 @@ http_message_read(struct conn *c, struct mark id, http_message_found *found)
                                   .has_every_topic = true};
     read->visitor              = (struct range_visitor){.visit = copy_message, .done = on_read};
     read->found                = found;
+    read->body_bytes = body_bytes;
     CHECK(vector_copy(&after, server_visible_vector(conn_server(c))) == ERR_OK);
-    if (vector_set(&after, (struct mark){id.stream, id.seq - 1}) == ERR_OK)
-        CHECK(vector_set(&upto, id) == ERR_OK);
+    if (vector_set(&after, (struct mark){first.stream, first.seq - 1}) == ERR_OK)
+        CHECK(vector_set(&upto, (struct mark){first.stream, last_seq}) == ERR_OK);
     if (!http_range_continue(c, &range, &read->visitor))
         mem_free(read);
     vector_fini(&after);
     vector_fini(&upto);
+}
+
+void
+http_message_read(struct conn *c, struct mark id, http_message_found *found)
+{
+    http_message_read_run(c, id, id.seq, SIZE_MAX, found);
 }
 
 /* A client can be faster than the announcement of its message, so in a cluster, any id may still
@@ -119,11 +135,11 @@ http_message_reply_unknown(struct conn *c, const char *code, const char *detail)
 
 /* A forbidden message gets the same answer as an unknown one. */
 static void
-reply_with_message(struct conn *c, const struct entry *e)
+reply_with_message(struct conn *c, const struct entry *e, size_t count)
 {
     struct http_conn *h    = conn_state(c);
     struct http_said  said = {.status = 200, .type = HTTP_JSON};
-    if (!e || !conn_may_read(c, e->topic)) {
+    if (count == 0 || !conn_may_read(c, e->topic)) {
         http_message_reply_unknown(
             c, "no_message",
             "this broker has no message with this id that you may read: it may "

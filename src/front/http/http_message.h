@@ -1,4 +1,4 @@
-/* http_message.h - reads one message by its id, for GET /messages/{id} and for the calls of jobs.
+/* http_message.h - reads messages by their ids, for GET /messages/{id} and for the calls of jobs.
  */
 #ifndef FRONT_HTTP_HTTP_MESSAGE_H
 #define FRONT_HTTP_HTTP_MESSAGE_H
@@ -11,12 +11,17 @@
  */
 struct entry http_message_copy(const struct entry *e, size_t body_bytes);
 
-/* `e` is borrowed, but has a blob.  It is NULL if the log has no such message for clients. */
-typedef void http_message_found(struct conn *c, const struct entry *e);
+/* Gets those of the wanted messages that the log has for clients, in their order.  They are
+ * borrowed, but each has a blob. */
+typedef void http_message_found(struct conn *c, const struct entry *e, size_t count);
 
 /* Calls found() in a later turn, unless the connection closes, or the request is answered with an
  * error.  That answer may come inside this call.  The caller checks the client's rights. */
 void http_message_read(struct conn *c, struct mark id, http_message_found *found);
+/* Does the same for the messages of one stream from `first` to `last_seq`, and keeps at most
+ * `body_bytes` of each body. */
+void http_message_read_run(struct conn *c, struct mark first, uint64_t last_seq, size_t body_bytes,
+                           http_message_found *found);
 
 /* A client may have got an id from another broker a moment ago.  Returns true if a handler should
  * return BUSY, because such a message may be on its way here.  The wait ends after a second.

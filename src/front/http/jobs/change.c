@@ -157,15 +157,15 @@ open_ledger(struct conn *c, const struct job_change *call, const struct group *g
 
 /* A letter that has disappeared, or that the group would not take as a job, is left alone. */
 static void
-on_letter_read(struct conn *c, const struct entry *e)
+on_letter_read(struct conn *c, const struct entry *e, size_t count)
 {
     struct job_change  *call = change_of(c);
     const struct group *g    = job_search_group(c, &call->search);
     if (!g)
         return;
-    if (e)
+    if (count > 0)
         dead_job_init(&call->sending, e);
-    if (!e || dead_job_is_foreign(&call->sending, g)) {
+    if (count == 0 || dead_job_is_foreign(&call->sending, g)) {
         dead_job_fini(&call->sending);
         call->index++;
     }

@@ -14,6 +14,7 @@
 enum {
     PAGE_BYTES = 1 << 20, /* a page with this many bytes of headers and bodies is full */
     PAGE_MS    = 2000,    /* a page reads no further single jobs after this time */
+    RUN_SEQS = 256, /* one read finds the jobs among this many successive messages */
 };
 
 enum search_stage {
@@ -172,20 +173,43 @@ on_leases_told(struct conn *c, const struct group_answers *answers)
 
 /* ---- BY_ID ---- */
 
+/* Returns the index of the last job that one read can find together with the next one.  Each read
+ * takes a turn of the reader's thread, which adds up for the thousands of ids of a cancellation. */
+static uint32_t
+find_run_end(const struct job_search *s)
+{
+    const struct mark first = s->job[s->next].id;
+    uint32_t          last  = s->next;
+    while (s->body_bytes == 0 && last + 1 < s->count) {
+        const struct mark id = s->job[last + 1].id;
+        if (id.stream != first.stream || id.seq <= s->job[last].id.seq ||
+            id.seq - first.seq >= RUN_SEQS)
+            break;
+        last++;
+    }
+    return last;
+}
+
 static void
-on_job_read(struct conn *c, const struct entry *e)
+on_jobs_read(struct conn *c, const struct entry *e, size_t count)
 {
     struct job_search  *s = search_of(c);
     const struct group *g = job_search_group(c, s);
     if (!g)
         return;
-    struct job *job = &s->job[s->next++];
-    if (e && job_contains(e, buf_str(&s->contains))) {
-        const struct cut_message m = job_cut_message(e, s->body_bytes);
+    uint32_t last = find_run_end(s);
+    for (size_t i = 0; s->next <= last; s->next++) {
+        struct job *job = &s->job[s->next];
+        while (i < count && e[i].mark.seq < job->id.seq)
+            i++;
+        if (i == count || e[i].mark.seq != job->id.seq ||
+            !job_contains(&e[i], buf_str(&s->contains)))
+            continue;
+        const struct cut_message m = job_cut_message(&e[i], s->body_bytes);
         accept_job(c, g, job, m);
         blob_drop(m.entry.blob);
     }
-    if (is_page(s) && vector_raise(&s->after, job->id) == ERR_OK && s->next < s->count &&
+    if (is_page(s) && vector_raise(&s->after, s->job[last].id) == ERR_OK && s->next < s->count &&
         (s->bytes >= PAGE_BYTES || mono_reached(server_now(s->server), s->ends_at))) {
         s->count    = s->next;
         s->has_more = true;
@@ -376,11 +400,11 @@ look_for_letters(struct conn *c, const struct job_search *s, const struct group 
 }
 
 static void
-on_letter_read(struct conn *c, const struct entry *e)
+on_letter_read(struct conn *c, const struct entry *e, size_t count)
 {
     struct job_search *s   = search_of(c);
     struct job        *job = &s->job[s->next++];
-    if (e) {
+    if (count > 0) {
         const struct cut_message m = job_cut_message(e, s->body_bytes);
         accept_letter(c, job, &m);
         blob_drop(m.entry.blob);
@@ -403,7 +427,8 @@ run_stage(struct conn *c, struct job_search *s, const struct group *g, enum sear
     case SEARCH_BY_ID:
         if (s->next == s->count)
             return false;
-        http_message_read(c, s->job[s->next].id, on_job_read);
+        http_message_read_run(c, s->job[s->next].id, s->job[find_run_end(s)].id.seq,
+                              s->body_bytes > 0 ? SIZE_MAX : 0, on_jobs_read);
         return true;
     case SEARCH_SCAN:
         if (wants_state(s, JOB_DEAD))
