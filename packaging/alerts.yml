@@ -17,7 +17,7 @@ groups:
     expr: hearsay_disk_works == 0
     labels: {severity: critical}
     annotations: {summary: "{{ $labels.instance }} refuses publishes: its disk is full, refuses writes, or hangs"}
-  - alert: HearsayNatsDisconnected # this alarm and the next are for engine = jetstream
+  - alert: HearsayNatsDisconnected # this alarm and the next two are for engine = jetstream
     expr: hearsay_nats_connected == 0
     labels: {severity: critical}
     annotations: {summary: "{{ $labels.instance }} has no connection to a NATS server, and refuses publishes"}
@@ -26,6 +26,10 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations: {summary: "{{ $value }} JetStream streams take no publishes, says {{ $labels.instance }}: check the NATS servers"}
+  - alert: HearsayNatsReplicasDiffer
+    expr: hearsay_nats_streams_diverged > 0
+    labels: {severity: critical}
+    annotations: {summary: "the replicas of {{ $value }} JetStream streams differ, says {{ $labels.instance }}: see hearsay status"}
   - alert: HearsayDiskAlmostFull
     expr: hearsay_disk_free_bytes < 4 * 64 * 1024 * 1024 # four times disk-reserve
     labels: {severity: warning}

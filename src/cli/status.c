@@ -49,7 +49,9 @@ static const struct command_line usage = {
                 "With the engine jetstream, a last table has a row for each JetStream stream.\n"
                 "STREAM, UP: its name, and whether it is available.\n"
                 "LEADER, SERVERS: the NATS server that leads it, and how many servers answer.\n"
-                "MESSAGES: how many messages it holds.",
+                "MESSAGES, BYTES: how much it holds.\n"
+                "FULL%: its bytes as a percentage of its share of retention-bytes.\n"
+                "HELD BY, LAGGING: the servers that hold it, and those that lack messages so far.",
     CLI_ROWS(rows),
 };
 
@@ -261,6 +263,10 @@ static const struct table_column stream_column[] = {
     {.key = "leader", .title = "LEADER"},
     {.key = "servers", .title = "SERVERS", .right = true},
     {.key = "messages", .title = "MESSAGES", .right = true},
+    {.key = "bytes", .title = "BYTES", .right = true},
+    {.key = "percent_full", .title = "FULL%", .right = true},
+    {.key = "held_by", .title = "HELD BY", .texts = true},
+    {.key = "lagging", .title = "LAGGING", .texts = true},
 };
 
 /* False: it is the embedded one, which says nothing of itself. */
@@ -269,6 +275,32 @@ open_engine(const struct view *all, struct view *engine)
 {
     const struct json_value *value = view_get(all, "engine");
     return value && value->kind == JSON_KIND_OBJECT && view_open(engine, value->raw);
+}
+
+/* Appends the streams of both lists, as the items of one array. */
+static void
+list_streams(const struct view *engine, struct buf *items)
+{
+    const struct str more = view_items(view_get(engine, "state_streams"));
+    buf_append(items, view_items(view_get(engine, "streams")));
+    buf_sayf(items, "%s%.*s", more.n > 0 ? "," : "", STR_ARG(more));
+}
+
+static void
+put_stream_warnings(const struct view *engine)
+{
+    struct json_value item;
+    struct view       stream;
+    struct buf        items = {0};
+    list_streams(engine, &items);
+    for (struct str rest = buf_str(&items);
+         view_next(&rest, &item) && view_open(&stream, item.raw);) {
+        if (!view_get(&stream, "warning"))
+            continue;
+        printf("%swarning%s      ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
+        put("%.*s\n", view_get(&stream, "warning"));
+    }
+    buf_fini(&items);
 }
 
 static void
@@ -322,6 +354,7 @@ put_head(const struct view *all)
     if (open_engine(all, &engine)) {
         putchar('\n');
         put_warning(all);
+        put_stream_warnings(&engine);
         put_versions(all);
         put_engine(&engine);
         put_mqtt(all);
@@ -480,8 +513,10 @@ show(struct hearsay *h, bool json, bool clear)
         putchar('\n');
     }
     if (open_engine(&all, &engine)) {
-        table_print(view_items(view_get(&engine, "streams")), stream_column,
-                    sizeof stream_column / sizeof *stream_column);
+        struct buf streams = {0};
+        list_streams(&engine, &streams);
+        table_print(buf_str(&streams), stream_column, sizeof stream_column / sizeof *stream_column);
+        buf_fini(&streams);
         if (view_get(&engine, "problem"))
             return -1; /* it cannot list its topics either */
         putchar('\n');

@@ -246,6 +246,47 @@ js_is_first_broker(const struct jetstream *js)
 /* ---- /cluster ---- */
 
 static void
+put_names(struct buf *t, const char *key, const char *lines)
+{
+    buf_sayf(t, ",\"%s\":[", key);
+    for (struct str rest = str_of(lines); rest.n > 0;) {
+        const char *separator = rest.p == (const uint8_t *)lines ? "" : ",";
+        put_text(t, separator, str_take_until(&rest, '\n'));
+    }
+    buf_append(t, STR("]"));
+}
+
+static void
+put_streams(struct buf *t, const char *key, const struct log *first, uint32_t count)
+{
+    buf_sayf(t, ",\"%s\":[", key);
+    for (const struct log *l = first; l < first + count; l++) {
+        put_text(t, l > first ? ",{\"name\":" : "{\"name\":", str_of(l->name));
+        if (l->state == LOG_UP)
+            put_text(t, ",\"leader\":", str_of(l->leader));
+        else
+            put_text(t, ",\"problem\":", str_of(l->why));
+        buf_sayf(t, ",\"up\":%s,\"servers\":%u,\"messages\":%llu,\"bytes\":%llu",
+                 l->state == LOG_UP ? "true" : "false", l->state == LOG_UP ? l->alive : 0,
+                 (unsigned long long)l->messages, (unsigned long long)l->bytes);
+        if (l->bytes_max > 0)
+            buf_sayf(t, ",\"max_bytes\":%llu,\"percent_full\":%.0f",
+                     (unsigned long long)l->bytes_max,
+                     100.0 * (double)l->bytes / (double)l->bytes_max);
+        put_names(t, "held_by", l->holders);
+        put_names(t, "lagging", l->lagging);
+        if (replicas_differ(l)) {
+            char warning[JS_WHY_BYTES];
+            snprintf(warning, sizeof warning, "the replicas of stream %s " REPLICAS_ADVICE,
+                     l->name);
+            put_text(t, ",\"warning\":", str_of(warning));
+        }
+        buf_append(t, STR("}"));
+    }
+    buf_append(t, STR("]"));
+}
+
+static void
 write_engine_json(struct jetstream *js, struct buf *t)
 {
     buf_reset(t);
@@ -254,22 +295,12 @@ write_engine_json(struct jetstream *js, struct buf *t)
         put_text(t, ",\"server\":", str_of(js->connected_server));
     if (server_readiness(js->server).kind == READINESS_ENGINE)
         put_text(t, ",\"problem\":", str_of(js->why));
-    else if (js_is_full(js))
+    else if (js_lacks_room(js))
         put_text(t, ",\"problem\":", str_of(js->server->facts.engine.full));
     put_text(t, ",\"acknowledged\":", str_of(js_monitor_durability(js)));
-    buf_append(t, STR(",\"streams\":["));
-    for (uint32_t i = 0; i < js->streams; i++) {
-        const struct log *l = &js->log[i];
-        put_text(t, i > 0 ? ",{\"name\":" : "{\"name\":", str_of(l->name));
-        if (l->state == LOG_UP)
-            put_text(t, ",\"leader\":", str_of(l->leader));
-        else
-            put_text(t, ",\"problem\":", str_of(l->why));
-        buf_sayf(t, ",\"up\":%s,\"servers\":%u,\"messages\":%llu,\"bytes\":%llu}",
-                 l->state == LOG_UP ? "true" : "false", l->state == LOG_UP ? l->alive : 0,
-                 (unsigned long long)l->messages, (unsigned long long)l->bytes);
-    }
-    buf_append(t, STR("]}"));
+    put_streams(t, "streams", js->log, js->streams);
+    put_streams(t, "state_streams", js->bucket, BUCKET_COUNT);
+    buf_append(t, STR("}"));
 }
 
 static void
@@ -293,7 +324,7 @@ js_cluster(const struct server *s, struct cluster_view *v)
     struct jetstream *js = s->jetstream;
     write_engine_json(js, &js->brokers->engine_json);
     *v           = (struct cluster_view){.ready        = server_readiness(s),
-                                         .disk_works   = !js_is_full(js),
+                                         .disk_works   = !js_lacks_room(js),
                                          .lamport      = js->clock,
                                          .stamp        = js->clock,
                                          .election     = "none",
@@ -362,9 +393,12 @@ void
 js_render_metrics(const struct server *s, struct buf *out)
 {
     const struct jetstream *js = s->jetstream;
-    uint64_t                up = 0, feeds = 0, tail_bytes = 0;
+    uint64_t                up = 0, feeds = 0, tail_bytes = 0, differing = 0;
+    for (uint32_t i = 0; i < BUCKET_COUNT; i++)
+        differing += replicas_differ(&js->bucket[i]);
     for (uint32_t i = 0; i < js->streams; i++) {
         up += js->log[i].state == LOG_UP;
+        differing += replicas_differ(&js->log[i]);
         feeds += js->log[i].feed.state == FEED_ON;
         tail_bytes += js->log[i].feed.window.bytes;
     }

@@ -101,6 +101,7 @@ bucket_parse_revision(struct log *bucket, const struct nats_message *reply, uint
 {
     struct api_answer a;
     api_parse_reply(reply, &a);
+    js_monitor_on_answer(bucket->js, &a);
     uint64_t seq = a.code == API_OK ? api_number(&a.all, "seq") : 0;
     if (a.code == API_WRONG_REVISION || (seq > 0 && api_flag(&a.all, "duplicate")))
         return ERR_STALE;

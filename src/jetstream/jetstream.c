@@ -353,11 +353,12 @@ compute_readiness(const struct server *s)
     js->was_ready |= js->is_ready;
     if (obstacle)
         js_unavailable(js, obstacle);
-    return (struct readiness){.kind              = life_is_ending(s->life) ? READINESS_STOPPING
-                                                   : obstacle              ? READINESS_ENGINE
-                                                                           : READINESS_READY,
-                              .has_caught_up     = js->was_ready,
-                              .accepts_publishes = !obstacle && !life_is_ending(s->life)};
+    return (struct readiness){.kind          = life_is_ending(s->life) ? READINESS_STOPPING
+                                               : obstacle              ? READINESS_ENGINE
+                                                                       : READINESS_READY,
+                              .has_caught_up = js->was_ready,
+                              .accepts_publishes =
+                                  !obstacle && !life_is_ending(s->life) && !js_lacks_room(js)};
 }
 
 static void

@@ -19,6 +19,8 @@
  *   nats_url.c     checks the URLs of the option nats
  *   requests.c     sends requests to the JetStream API, and matches the replies
  *   streams.c      creates and checks the streams, and polls their state each second
+ *   replicas.c     notices when the replicas of a stream differ
+ *   ordering.c     finds the publishes whose order a work group needs
  *   publishing.c   sends publishes to the streams, and retries them
  *   feed.c         keeps the newest messages of a stream in memory, while a client subscribes
  *   interests.c    subscribes at the servers to the subjects that clients want

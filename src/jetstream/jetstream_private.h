@@ -29,6 +29,8 @@
 #include "core/topics/filters.h"
 #include "core/topics/rules.h"
 #include "server/deletion_request.h"
+#include "jetstream/ordering.h"
+#include "jetstream/replicas.h"
 #include "jetstream/window.h"
 #include "server/server_private.h"
 
@@ -127,6 +129,10 @@ struct log {
     uint64_t dedup_ms;              /* how long the stream remembers a Nats-Msg-Id */
     char     leader[64];            /* the name of the leading server; empty if there is none */
     uint32_t replicas, alive;       /* the number of replicas, and how many respond */
+    /* The names of the servers that hold the replicas, and of those that lag or are silent.  Each
+     * name ends with a newline. */
+    char                 holders[JS_WHY_BYTES], lagging[JS_WHY_BYTES];
+    struct replica_check replica_check;
     /* Whether the log needs a kept stream, and whether that stream is known to exist with the right
      * settings. */
     bool     has_kept, is_kept_checked;
@@ -202,8 +208,11 @@ struct jetstream {
     struct list pending, deferred;
 
     /* publishing.c */
-    struct pool publishes;
-    uint64_t    last_own;  /* the handle of the broker's own latest publish */
+    struct pool        publishes;
+    uint64_t           last_own; /* the handle of the broker's own latest publish */
+    struct js_ordering ordering;
+    struct map
+        last_by_key; /* each connection's last publish with an ordering key, until it is done */
     struct list unapplied; /* stored records that this broker's copy does not have yet */
     /* `serial` counts publishes, for their Nats-Msg-Id.  `answer_ms` is how long the last
      * acknowledgement took. */
@@ -551,8 +560,10 @@ uint64_t js_retained_lsn(const struct conn *c, const struct log *l, const struct
  * js_next_ready() reports the session with `ref`. */
 enum err js_open_session(struct jetstream *js, struct conn *c, uint64_t ref,
                          const struct subscribe_args *args, uint64_t *session);
-bool     js_session_cursor(const struct server *s, uint64_t session, struct vector *cursor,
-                           uint64_t *stamp);
+/* Makes a session without a connection follow the second rule of ordering.h. */
+void js_session_keep_order(struct server *s, uint64_t session);
+bool js_session_cursor(const struct server *s, uint64_t session, struct vector *cursor,
+                       uint64_t *stamp);
 
 /* The rest of this section implements the members of struct engine with the same names.  `session`
  * is the handle that js_subscribe() has stored in sub->session.
@@ -652,6 +663,10 @@ void js_monitor_init(struct jetstream *js);
 void js_monitor_tick(struct jetstream *js);
 /* Returns whether the NATS account or a monitored server has less free space than disk-reserve. */
 bool js_is_full(const struct jetstream *js);
+/* Call it with the servers' answer to each write.  It notes a refusal for lack of room. */
+void js_monitor_on_answer(struct jetstream *js, const struct api_answer *a);
+/* Returns whether js_is_full(), or the servers have refused a write for lack of room just now. */
+bool js_lacks_room(const struct jetstream *js);
 /* Returns the room in the account or the fullest server, or UINT64_MAX if no limit is known. */
 uint64_t js_free_bytes(const struct jetstream *js);
 /* Waits for the monitor's thread to end, and frees the monitor. */

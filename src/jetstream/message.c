@@ -262,3 +262,11 @@ api_parse_reply(const struct nats_message *reply, struct api_answer *a)
         a->code = API_OK;
     }
 }
+
+bool
+api_lacks_room(const struct api_answer *a)
+{
+    return a->code == API_SERVER_FULL || a->code == API_ACCOUNT_FULL ||
+           a->code == API_STORAGE_FULL ||
+           (a->code == API_STORE_FAILED && str_holds(a->why, STR("no space")));
+}

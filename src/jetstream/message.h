@@ -150,5 +150,7 @@ struct api_answer {
  *   the `err_code`     if the reply has an "error" object
  *   API_OK             otherwise; the caller still has to check the members that it needs */
 void api_parse_reply(const struct nats_message *reply, struct api_answer *a);
+/* Returns whether the servers have refused a write because they or the account are full. */
+bool api_lacks_room(const struct api_answer *a);
 
 #endif

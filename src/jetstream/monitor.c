@@ -22,6 +22,9 @@ enum {
     ANSWER_MS    = 2000,
     ANSWER_BYTES = 1 << 20,
     NS_PER_MS    = 1000000,
+    /* A refusal for lack of room counts this long.  The broker renews its lease more often, so it
+     * notices that the servers are still full even when no client publishes. */
+    REFUSAL_MS = 5000,
 };
 
 /* When a server syncs to disk, from best to worst.  The broker reports the worst of all servers.
@@ -38,6 +41,7 @@ struct js_monitor {
     uint64_t    server_free_bytes, account_free_bytes; /* UINT64_MAX if unknown or unlimited */
     struct list requests;
     bool        is_full;
+    struct mono refusing_until;
     /* The monitor's thread owns the following members while it polls. */
     const char *urls, *ca;
     enum sync   sync;
@@ -265,6 +269,19 @@ bool
 js_is_full(const struct jetstream *js)
 {
     return js->monitor->is_full;
+}
+
+void
+js_monitor_on_answer(struct jetstream *js, const struct api_answer *a)
+{
+    if (api_lacks_room(a))
+        js->monitor->refusing_until = mono_after(js_now(js), REFUSAL_MS);
+}
+
+bool
+js_lacks_room(const struct jetstream *js)
+{
+    return js_is_full(js) || !mono_reached(js_now(js), js->monitor->refusing_until);
 }
 
 void

@@ -17,6 +17,9 @@
  * stored, because the two would change places.  It fails instead: with UNKNOWN if an earlier
  * attempt may have been stored, and otherwise with UNAVAILABLE.
  *
+ * A publish for a work group with `ordered_by` may have to wait for its predecessor: see
+ * ordering.h.
+ *
  * A record goes to its bucket instead of a log.  It often says that a message has been published,
  * so it is sent only when the earlier messages of its chain have their outcomes.  The broker's own
  * publishes form one chain, in which a record also fails if one of those messages fails. */
@@ -75,6 +78,11 @@ struct publish {
     /* An earlier message of the chain has no outcome yet, or has failed. */
     bool        follows_open, follows_failure;
     struct list in_unapplied; /* node in jetstream.unapplied */
+    /* A hash of the connection and the ordering key, or 0.  `successor` is the next publish with
+     * that hash, if it has to wait for this one. */
+    uint64_t        order_hash;
+    struct publish *successor;
+    bool            awaits_predecessor;
 };
 
 #define PUBLISH_OF(node) LIST_OF(node, struct publish, in_stream)
@@ -96,6 +104,8 @@ publishing_fini(struct jetstream *js)
         mem_free(p->memory);
     pool_fini(&js->publishes);
     buf_fini(&js->repeated_origin);
+    buf_fini(&js->ordering.groups);
+    map_fini(&js->last_by_key);
 }
 
 bool
@@ -151,6 +161,43 @@ release_records(struct publish *p)
     }
 }
 
+static uint64_t
+next_time_us(struct jetstream *js, uint64_t now_us)
+{
+    enum { CLOCK_STEP_US = 1000 };
+    js->time_us =
+        now_us <= js->time_us && js->time_us - now_us < CLOCK_STEP_US ? js->time_us + 1 : now_us;
+    return js->time_us;
+}
+
+/* Overwrites the time in the header "LAMPORT MICROSECONDS ORIGIN".  Its number of digits changes
+ * only if the clock is set by decades, and the old time then stays. */
+static void
+renew_time(struct publish *p)
+{
+    char           text[DIGITS_U64_MAX];
+    struct str     header = p->message.header[NATS_HEADER_ORIGIN];
+    const uint64_t now_us = next_time_us(p->log->js, wall_us_now());
+    str_take_until(&header, ' ');
+    if (digits_u64(text, now_us) != str_index(header, ' '))
+        return;
+    memcpy(p->memory + (header.p - p->memory), text, str_index(header, ' '));
+    p->time_us = now_us;
+}
+
+static void
+release_successor(struct publish *p)
+{
+    struct map *last_by_key = &p->log->js->last_by_key;
+    if (p->order_hash != 0 && map_get(last_by_key, p->order_hash) == p)
+        map_remove(last_by_key, p->order_hash, p);
+    if (!p->successor)
+        return;
+    p->successor->awaits_predecessor = false;
+    renew_time(p->successor);
+    queue_publish(p->successor);
+}
+
 /* Records the outcome of `p`.  If no earlier publish of its connection is unanswered, answers and
  * frees `p` and the finished publishes that follow it. */
 static void
@@ -164,6 +211,7 @@ finish_publish(struct publish *p, enum err err)
     p->outcome.err = err;
     if (err != ERR_OK)
         p->outcome.mark = (struct mark){0};
+    release_successor(p);
     release_records(p);
     while (p && p->is_done && !p->is_behind) {
         struct publish *next = p->next;
@@ -363,11 +411,9 @@ throttle_log(struct publish *p)
 static bool
 means_full(const struct api_answer *a)
 {
-    return a->code == API_SERVER_FULL || a->code == API_ACCOUNT_FULL ||
-           a->code == API_STORAGE_FULL ||
+    return api_lacks_room(a) ||
            (a->code == API_STORE_FAILED &&
-            (str_holds(a->why, STR("no space")) || str_holds(a->why, STR("maximum")) ||
-             str_holds(a->why, STR("large"))));
+            (str_holds(a->why, STR("maximum")) || str_holds(a->why, STR("large"))));
 }
 
 void
@@ -379,6 +425,7 @@ publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
     if (!p || p->outcome.live || list_is_empty(&p->in_stream))
         return;
     api_parse_reply(ack, &a);
+    js_monitor_on_answer(js, &a);
     uint64_t seq = a.code == API_OK ? api_number(&a.all, "seq") : 0;
     if (seq > 0 && seq <= STAMP_MAX && str_eq(api_text(&a.all, "stream"), str_of(p->log->name))) {
         if (seq > p->head || api_flag(&a.all, "duplicate"))
@@ -596,12 +643,9 @@ publishing_id_hash(const struct conn *c, struct str key)
 static void
 stamp_publish(struct jetstream *js, struct publish *p, uint64_t client_stamp)
 {
-    enum { CLOCK_STEP_US = 1000 };
     uint64_t now_us = wall_us_now();
-    js->time_us =
-        now_us <= js->time_us && js->time_us - now_us < CLOCK_STEP_US ? js->time_us + 1 : now_us;
     js_observe_stamp(js, client_stamp);
-    p->time_us         = js->time_us;
+    p->time_us         = next_time_us(js, now_us);
     p->outcome.lamport = js_next_stamp(js, now_us);
 }
 
@@ -667,6 +711,25 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
     return true;
 }
 
+/* A stream keeps the order of the publishes that it gets, so only one for another stream waits. */
+static void
+follow_predecessor(struct publish *p)
+{
+    struct jetstream *js  = p->log->js;
+    const uint64_t    key = js_ordering_key(&js->ordering, js->server, p->topic);
+    if (key == 0)
+        return;
+    const uint64_t both[]       = {p->who.conn, key};
+    p->order_hash               = hash64((struct str){(const uint8_t *)both, sizeof both}) | 1;
+    struct publish *predecessor = map_get(&js->last_by_key, p->order_hash);
+    if (predecessor) {
+        map_remove(&js->last_by_key, p->order_hash, predecessor);
+        p->awaits_predecessor  = predecessor->log != p->log || predecessor->awaits_predecessor;
+        predecessor->successor = p->awaits_predecessor ? p : NULL;
+    }
+    map_add(&js->last_by_key, p->order_hash, p);
+}
+
 enum err
 publishing_start(struct server *s, struct conn *c, const struct publish_args *args,
                  const struct asker *who)
@@ -713,9 +776,11 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
         before->next = p;
     *last = pool_handle(p);
     s->counters.own_taken += !c && !is_live;
+    if (!is_live && !l->bucket)
+        follow_predecessor(p);
     if (is_live)
         send_live(p);
-    else if (!l->bucket || !p->follows_open)
+    else if (l->bucket ? !p->follows_open : !p->awaits_predecessor)
         queue_publish(p);
     return ERR_OK;
 }

@@ -406,7 +406,8 @@ start_round(struct reader *r)
     }
     struct round *o = r->round = mem_new(sizeof *o);
     uint64_t      left         = r->target - r->next + 1;
-    o->asks_leader = is_up && (r->needs_leader || !mono_reached(js_now(l->js), l->leader_until));
+    o->asks_leader             = is_up && (r->needs_leader || replicas_differ(l) ||
+                               !mono_reached(js_now(l->js), l->leader_until));
     if (r->since_us != 0) {
         o->count = 1;
         request_message(r, 0, middle_of(r), false);

@@ -62,6 +62,8 @@ struct js_session {
     /* js_caught_up() accepts only the replies to this poll and later ones; 0 before it has
      * polled. */
     uint64_t poll_number;
+    /* Only for a session that keeps order: the head of each log when it sent that poll. */
+    uint64_t *head_at_poll;
     /* is_new_only: deliver no message from before the first pin (FROM_LATEST).  has_lsns: the
      * session is the main one of an MQTT client. */
     bool                is_new_only, has_lsns;
@@ -552,49 +554,6 @@ lend_live(struct js_session *s, struct message *m, struct entry *entry)
     return ERR_OK;
 }
 
-enum err
-js_pull(struct server *server, uint64_t session, struct entry *entry)
-{
-    struct jetstream  *js     = server->jetstream;
-    struct js_session *s      = session_of(server, session);
-    struct message    *oldest = NULL;
-    uint64_t           from = 0, pending = 0;
-    uint32_t           scanned = 0;
-    struct message    *live    = js_live_peek(js, &s->live, s->filters, &s->signatures);
-    uint64_t           first   = live && s->searching == 0 ? find_log_before(s, live, &scanned) : 0;
-    EACH_STREAM(i, first != 0 ? s->awake & first : s->awake)
-    {
-        struct message *m    = NULL;
-        enum next       next = peek_stream(s, i, &m, &scanned);
-        pending |= next == NEXT_PENDING ? BIT(i) : 0;
-        if (next == NEXT_FOUND && (!oldest || m->time_us < oldest->time_us)) {
-            oldest = m;
-            from   = i;
-        }
-    }
-    /* Waiting for a pending log keeps the messages in the order of their times.  But a waiting
-     * session also holds on to its queues, so it stops waiting when the readers have used half of
-     * their memory. */
-    if (s->searching != 0 || (pending != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
-        return ERR_BUSY;
-    if (live && first == 0 && (!oldest || live->time_us < oldest->time_us))
-        return lend_live(s, live, entry);
-    if (!oldest)
-        return live ? ERR_BUSY : ERR_MORE;
-    blob_drop(js->lent);
-    js->lent = oldest;
-    if (s->reader && s->reader[from])
-        CHECK(js_reader_pop(s->reader[from]) == oldest);
-    else
-        blob_keep(oldest);
-    advance_past(s, from, oldest);
-    s->last_bytes = (uint32_t)blob_bytes(oldest);
-    s->stamp      = higher(s->stamp, oldest->lamport);
-    *entry        = message_entry(oldest, js->log[from].id);
-    entry->lsn    = find_lsn(s, &js->log[from], oldest);
-    return ERR_OK;
-}
-
 /* Returns the logs in which the session may still lack messages.  A message that another broker has
  * just acknowledged may still be on its way here, so the first call polls each log, and the session
  * must reach the head that the poll reports. */
@@ -615,6 +574,78 @@ check_heads(struct js_session *s)
         lacking |= BIT(i) & ~s->checked;
     }
     return lacking;
+}
+
+/* Returns the logs that may still reveal a predecessor of `m`, the earliest of the next messages of
+ * the logs in `found`.  Such a predecessor was stored before `m`, so a poll that is sent after `m`
+ * was known covers it. */
+static uint64_t
+find_unsettled_logs(struct js_session *s, uint64_t found, uint64_t from, const struct message *m)
+{
+    if ((s->wanted & ~found) == 0)
+        return 0;
+    if (m->seq > s->head_at_poll[from]) {
+        for (uint32_t i = 0; i < s->js->streams; i++)
+            s->head_at_poll[i] = s->js->log[i].head;
+        s->poll_number = s->checked = 0;
+    }
+    return check_heads(s) & ~found;
+}
+
+void
+js_session_keep_order(struct server *server, uint64_t session)
+{
+    session_of(server, session)->head_at_poll =
+        mem_new(server->jetstream->streams * sizeof(uint64_t));
+}
+
+enum err
+js_pull(struct server *server, uint64_t session, struct entry *entry)
+{
+    struct jetstream  *js     = server->jetstream;
+    struct js_session *s      = session_of(server, session);
+    struct message    *oldest = NULL;
+    uint64_t           from = 0, pending = 0, found = 0;
+    uint32_t           scanned = 0;
+    struct message    *live    = js_live_peek(js, &s->live, s->filters, &s->signatures);
+    uint64_t           first   = live && s->searching == 0 ? find_log_before(s, live, &scanned) : 0;
+    EACH_STREAM(i, first != 0 ? s->awake & first : s->awake)
+    {
+        struct message *m    = NULL;
+        enum next       next = peek_stream(s, i, &m, &scanned);
+        pending |= next == NEXT_PENDING ? BIT(i) : 0;
+        found |= next == NEXT_FOUND ? BIT(i) : 0;
+        if (next == NEXT_FOUND && (!oldest || m->time_us < oldest->time_us)) {
+            oldest = m;
+            from   = i;
+        }
+    }
+    /* Waiting for a pending log keeps the messages in the order of their times.  But a waiting
+     * session also holds on to its queues, so it stops waiting when the readers have used half of
+     * their memory. */
+    if (s->searching != 0 || (pending != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
+        return ERR_BUSY;
+    if (live && first == 0 && (!oldest || live->time_us < oldest->time_us))
+        return lend_live(s, live, entry);
+    if (!oldest)
+        return live ? ERR_BUSY : ERR_MORE;
+    const uint64_t unsettled = s->head_at_poll ? find_unsettled_logs(s, found, from, oldest) : 0;
+    if (unsettled != 0) {
+        wait_for(s, unsettled);
+        return ERR_BUSY;
+    }
+    blob_drop(js->lent);
+    js->lent = oldest;
+    if (s->reader && s->reader[from])
+        CHECK(js_reader_pop(s->reader[from]) == oldest);
+    else
+        blob_keep(oldest);
+    advance_past(s, from, oldest);
+    s->last_bytes = (uint32_t)blob_bytes(oldest);
+    s->stamp      = higher(s->stamp, oldest->lamport);
+    *entry        = message_entry(oldest, js->log[from].id);
+    entry->lsn    = find_lsn(s, &js->log[from], oldest);
+    return ERR_OK;
 }
 
 enum err
@@ -904,6 +935,7 @@ js_unsubscribe(struct server *server, uint64_t session)
     blob_drop(s->filters);
     buf_fini(&s->pins);
     mem_free(s->reader);
+    mem_free(s->head_at_poll);
     pool_give(&s->js->sessions, s);
 }
 

@@ -361,6 +361,7 @@ rewind_to(struct log *l, uint64_t id, uint64_t head)
         CHECK(vector_set(&l->js->heads, (struct mark){l->id, 0}) == ERR_OK);
     l->id   = id;
     l->head = l->head_at_poll = l->first = l->own_head = 0;
+    l->replica_check.replica = l->replica_check.leader = (struct replica_sample){0};
     trimming_reset(l->js);
     silent_topics_reset(l->js);
     js_deleting_reset(l->js);
@@ -407,8 +408,17 @@ apply_stream_state(struct log *l, const struct json_members *state, bool has_lea
     return true;
 }
 
-/* Records the stream's leader, and counts the replicas that respond.  The reply of a server that is
- * not in a cluster has no member "cluster". */
+/* A name that does not fit is left out. */
+static void
+add_name(char list[JS_WHY_BYTES], struct str name)
+{
+    const size_t used = strlen(list);
+    if (name.n > 0 && used + name.n + sizeof "\n" <= JS_WHY_BYTES)
+        snprintf(list + used, JS_WHY_BYTES - used, "%.*s\n", STR_ARG(name));
+}
+
+/* Records the stream's leader and servers, and counts the replicas that respond.  The reply of a
+ * server that is not in a cluster has no member "cluster". */
 static void
 apply_cluster_info(struct log *l, const struct json_members *all, const struct json_members *config)
 {
@@ -417,6 +427,8 @@ apply_cluster_info(struct log *l, const struct json_members *all, const struct j
     bool                has = api_parse_object(json_member(all, STR("cluster")), &cluster);
     l->replicas             = (uint32_t)api_number(config, "num_replicas");
     struct str leader       = has ? api_text(&cluster, "leader") : STR("");
+    l->holders[0] = l->lagging[0] = '\0';
+    add_name(l->holders, leader);
     if (leader.n == 0 && l->replicas == 1)
         leader = STR("its only server");
     snprintf(l->leader, sizeof l->leader, "%.*s", STR_ARG(leader));
@@ -424,7 +436,12 @@ apply_cluster_info(struct log *l, const struct json_members *all, const struct j
     const struct json_value *others = json_member(&cluster, STR("replicas"));
     struct str rest = others && others->kind == JSON_KIND_ARRAY ? json_items(others) : STR("");
     while (leader.n > 0 && rest.n > 0 && json_items_next(&rest, &item)) {
-        if (!api_parse_object(&item, &replica) || api_flag(&replica, "offline"))
+        if (!api_parse_object(&item, &replica))
+            continue;
+        add_name(l->holders, api_text(&replica, "name"));
+        if (!api_flag(&replica, "current") || api_flag(&replica, "offline"))
+            add_name(l->lagging, api_text(&replica, "name"));
+        if (api_flag(&replica, "offline"))
             continue;
         /* `active` is 0 both for a replica that was heard just now and for one that was never
          * heard. */
@@ -620,6 +637,7 @@ log_tick(struct log *l)
         l->is_problem_logged = true;
     }
     poll_if_due(l);
+    replicas_tick(l);
 }
 
 void

@@ -83,9 +83,11 @@ static uint64_t
 open_session(struct server *s, const struct own_session *wanted)
 {
     uint64_t session;
-    return js_open_session(s->jetstream, NULL, wanted->ref, &wanted->args, &session) == ERR_OK
-               ? session
-               : 0;
+    if (js_open_session(s->jetstream, NULL, wanted->ref, &wanted->args, &session) != ERR_OK)
+        return 0;
+    if (wanted->keeps_order)
+        js_session_keep_order(s, session);
+    return session;
 }
 
 static bool
@@ -250,6 +252,7 @@ js_work_on_record(struct jetstream *js, const struct record *r)
         else
             dispatch_restore_record(s, r);
         group_upkeep_on_record(&js->work->upkeep, r);
+        js->ordering.is_current &= groups_writer_of_key(r->key) != 0; /* that is mere progress */
     } else if (str_starts(r->key, STR(DELAY_RECORDS))) {
         delays_on_record(s, r);
     } else if (str_starts(r->key, STR(SECTION_RECORDS))) {

@@ -18,6 +18,8 @@ export function judgeBrokers(c) {
   if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
   if (c.disk === "hanging") return ["bad", `The disk of ${name} is hanging: it stores no publishes`];
   if (c.disk !== "ok") return ["bad", `The disk of ${name} is ${c.disk}: it refuses publishes`];
+  const diverged = [...c.engine?.streams ?? [], ...c.engine?.state_streams ?? []].find(stream => stream.warning);
+  if (diverged) return ["bad", `The replicas of stream ${diverged.name} differ, so readers may have missed messages`];
   const down = c.engine?.streams.filter(stream => !stream.up) ?? [];
   if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];
   if (gone.length > 0) {

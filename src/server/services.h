@@ -20,6 +20,9 @@ struct own_session {
     bool only_counts;
     /* The caller wants no more messages than this, so longer reads are wasted; 0: unknown. */
     uint16_t count_hint;
+    /* Messages of different topics must come in the order of their publishing, even if the engine
+     * has to wait for that. */
+    bool keeps_order;
 };
 
 /* The brokers that take part in work groups.  All addresses are those for send_frame(). */

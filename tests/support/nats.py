@@ -68,6 +68,13 @@ class Servers(list):
         ports = [free_ports(3) for _ in range(count)]
         super().__init__(Server(folder, f"n{i + 1}", p, [q[1] for q in ports], settings, jetstream) for i, p in enumerate(ports))
 
+    def grow(self):
+        """Starts one more server, whose routes name the existing ones."""
+        ports = free_ports(3)
+        routes = [s.route for s in self] + [ports[1]]
+        self.append(Server(os.path.dirname(self[0].base), f"n{len(self) + 1}", ports, routes, "", "").start())
+        wait_for(self[-1].listens, 20, "the new nats-server")
+
     def start(self):
         for s in self:
             s.start()

@@ -347,6 +347,7 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
                                      (r->kind == READER_BACKLOG || r->kind == READER_RECOUNT) &&
                                      !may_have_old_retries(g) && !group_has_settled_ahead(g)};
     wanted.count_hint         = measure_wanted_span(r);
+    wanted.keeps_order        = r->kind == READER_DISPATCH && group_options_of(g)->ordered_by > 0;
     if (from->count == 0) {
         wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         wanted.args.since = since;

@@ -258,9 +258,11 @@ def test_full_servers(cluster, tmp_path):
         ballast.log.outcomes[n] = (status, records.parse_id(answer.json()["id"]) if status == "A" else None, "-", 2)
         return answer.status == 507 and answer
     assert "Give JetStream more storage" in wait_for(is_refused, RECOVERY_S, "507").json()["detail"]
+    assert [a.http("GET", "/readyz" + query).status for query in ("", "?for=publishes")] == [200, 503]
     assert a.metric("disk_works") == 0 and a.poll("t/ballast", extra="&limit=1")[0]
     (tmp_path / "hearsay.conf").write_text("disk-reserve = 1M\n")
     for b in run.brokers:
         b.signal(signal.SIGHUP)
     run.wait_for_progress("there was room again")
+    assert a.http("GET", "/readyz?for=publishes").status == 200
     run.judge(ballast)

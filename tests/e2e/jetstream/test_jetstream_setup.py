@@ -325,6 +325,7 @@ def test_a_full_server(cluster):
     answers = [b.http("POST", "/topics/a", b"x" * 100000) for _ in range(30)]
     assert (answers[-1].status, answers[-1].json()["code"]) == (507, "disk_full")
     assert "Give JetStream more storage" in answers[-1].json()["detail"]
+    assert [b.http("GET", "/readyz" + query).status for query in ("", "?for=publishes")] == [200, 503]
     assert [m["id"] for m in b.read_all()] == [a.json()["id"] for a in answers if a.status == 201] != []
 
 

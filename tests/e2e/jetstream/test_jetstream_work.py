@@ -13,7 +13,7 @@ from support.cluster import free_ports, pause, wait_for
 from support.endpoint import Endpoint
 from support.groups import Workers, call, done, make, show, take, wait_group
 from support.hooks import hook, write
-from support.jetstream import RECOVERY_S, Worker
+from support.jetstream import RECOVERY_S, Worker, by_topic, publish_lines
 from support.mqtt import Client, Wire, packet, subscribe, text
 
 pytestmark = [
@@ -394,3 +394,27 @@ def test_no_acknowledged_message_is_lost_when_brokers_and_servers_fail(cluster):
     assert max(stored.values()) == 1
     wait_for(lambda: set(sent_down) <= {m["body"] for m in brokers[1].read_all("down/a")}, RECOVERY_S, "the messages of the hub")
     print({name: f"{len(got()) - len(set(got()))} repeats" for name, got in received.items()})
+
+
+@pytest.mark.parametrize("way", ["one request", "one by one", "mqtt"])
+def test_an_ordered_group_keeps_the_order_across_streams(cluster, way):
+    # Broken if a door is closed before it is opened, because its two topics lie in different streams.
+    use_servers(cluster, 3)
+    a, b = add_brokers(cluster, 2, args=["--streams", "8"])
+    make(a, topic="door/%23", ordered_by=2)
+    wait_group(a, b)
+    steps = ["open", "close", "lock"]
+    jobs = [(f"door/{door}/{step}", f"{door} {step}") for door in range(150) for step in steps]
+    workers = Workers([a, b], [body for _, body in jobs], each=1)
+    if way == "one request":
+        publish_lines(a, [{"topic": topic, "body": body} for topic, body in jobs])
+    elif way == "one by one":
+        for i, (topic, body) in enumerate(jobs):
+            (a, b)[i % 2].publish(topic, body)
+    else:
+        with Wire(b) as w:
+            w.connect(b"doors")
+            w.send(b"".join(packet(0x30, text(topic.encode()) + body.encode()) for topic, body in jobs))
+            workers.join()
+    workers.join()
+    assert by_topic(body.split() for body in workers.got) == {str(door): steps for door in range(150)}
