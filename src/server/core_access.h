@@ -25,7 +25,7 @@ struct store *server_store(const struct server *s);
 struct store_reader *server_store_reader(const struct server *s);
 
 /* The callers of server_start_background_read() together stay below this number of jobs.  The wills
- * have up to 53, deletions have 8, and delayed messages and deleted work groups have one each. */
+ * have up to 53, deletions have 8, delayed messages have 2, and deleted work groups have one. */
 enum { BACKGROUND_READS_MAX = 64 };
 /* Like server_start_background_work(), for a job that uses the store's reader.  Such a job must
  * never run on the loop's thread, so the queue has room reserved for it. */

@@ -4,6 +4,7 @@
 #include "base/digits.h"
 #include "base/trace.h"
 #include "front/key_hash.h"
+#include "front/move.h"
 #include "front/releases.h"
 #include "io/entropy.h"
 #include "io/tls.h"
@@ -118,15 +119,19 @@ has_older_member(const struct server *s)
     return s->sections && server_find_known_older_member(s, RELEASE_0_6_0);
 }
 
+static bool
+may_write_record(const struct server *s)
+{
+    return s->sections && sections_are_loaded(s) && server_may_promise(s) &&
+           gate_state(s) != GATE_WAITING && server_stop_phase(s) < STOP_REPLICATE;
+}
+
 /* An empty log has no hashes to keep, and has to stay empty: at its next start, the broker would
  * otherwise not wait for the users of the cluster that it joins (access/gate.h). */
 static bool
 may_store(const struct server *s)
 {
-    if (server_broker(s) && server_vector(s)->count == 0)
-        return false;
-    return s->sections && sections_are_loaded(s) && server_may_promise(s) &&
-           gate_state(s) != GATE_WAITING && server_stop_phase(s) < STOP_REPLICATE;
+    return (!server_broker(s) || server_vector(s)->count > 0) && may_write_record(s);
 }
 
 void
@@ -150,6 +155,28 @@ key_secret_review(struct server *s)
     k->is_unstored = has_key && !is_settled;
     if (k->is_unstored && may_store(s))
         store_record(s, best.exists ? best.generation + 1 : 0);
+}
+
+struct hash128
+server_key_secret(const struct server *s)
+{
+    return s->key_secret.in_force;
+}
+
+/* An empty log is no obstacle here, because the administrator is about to fill it. */
+bool
+server_adopt_key_secret(struct server *s, struct hash128 secret)
+{
+    struct stored_secret best, own;
+    if (are_equal(secret, s->key_secret.in_force))
+        return true;
+    if (!may_write_record(s) || has_older_member(s))
+        return false;
+    find_records(s, &best, &own);
+    s->key_secret.in_force = secret;
+    store_record(s, best.generation + 1);
+    key_secret_review(s);
+    return true;
 }
 
 void

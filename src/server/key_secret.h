@@ -15,6 +15,8 @@
  * broker starts with an empty disk and the new key while it is cut off, it writes generation 0. The
  * others' record has a higher generation, and so wins when they meet, whatever the clocks say.
  *
+ * `hearsay copy --move` stores the secret of another cluster, likewise with the next generation.
+ *
  * Releases before 0.6.0 always use the derived secret of their first key.  The two copies of a
  * publish must have the same hash at all brokers, so beside such a member a new key inherits
  * nothing. */

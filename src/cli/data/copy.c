@@ -8,21 +8,25 @@
  *   1. Read the new cluster, and set a bit for each message of the old log that has a copy.
  *   2. Read the old cluster, and publish each message whose bit is not set.
  *   3. Read the new copies back, and compare their count and checksum with the originals'.
- *   4. With --follow, keep copying new messages until a signal arrives. */
+ *   4. With --move, hand the groups and the delayed messages over (move.h).
+ *   5. With --follow, keep copying new messages until a signal arrives. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/instant.h"
 #include "base/mem.h"
 #include "base/size.h"
-#include "base/publish_member.h"
 #include "cli/cli.h"
 #include "cli/args/broker_address.h"
 #include "cli/print/progress.h"
 #include "cli/data/copy_history.h"
+#include "cli/data/copy_line.h"
+#include "cli/data/left_behind.h"
+#include "cli/data/move.h"
 #include "cli/data/source.h"
 #include "cli/find_broker.h"
 #include "cli/stop.h"
 #include "cli/data/target.h"
+#include "io/clock.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -30,11 +34,6 @@
 #include <string.h>
 
 #define NAME "copy"
-#define OF TARGET_COPY_OF
-#define TIME "copy-time"
-/* The copy of an outranked message would replace the winner, so its flag "retain" moves to this
- * meta entry.  The checksum counts both alike, because each broker marks different messages. */
-#define RETAIN "copy-retain"
 
 static const struct option_row rows[] = {
     {"from", OPTION_TEXT, NULL, "URL", "the source broker"},
@@ -49,23 +48,32 @@ static const struct option_row rows[] = {
     {"data", OPTION_PATH, NULL, "DIR", "data folder of a local broker, instead of --from or --to"},
     {"config", OPTION_PATH, NULL, "FILE",
      "configuration file of a local broker, instead of --from or --to"},
+    {"move", OPTION_FLAG, NULL, "",
+     "also carry users, work groups and delayed messages, and pause the old groups"},
     {"follow", OPTION_FLAG, NULL, "", "keep copying new messages, until Ctrl-C"},
     {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about    = "Copies all messages from one cluster to another, in the order of the broker's\n"
-                "log, then reads them back and compares their number and contents. If it was\n"
-                "interrupted, or to copy what was published since, run it again: it continues\n"
-                "where it stopped. Run only one copy at a time.\n\n"
-                "With --follow, the command keeps copying new messages until you stop it, and\n"
-                "retries when a broker fails. Clients can then move over while both clusters\n"
-                "run.\n\n"
-                "The statistics stay behind, and the command says how to move them.\n\n"
-                "Copies get new ids and times. Their meta has the old ones, under the keys\n" OF
-             " and " TIME ".",
-    .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n",
+    .about =
+        "Copies all messages from one cluster to another, in the order of the broker's\n"
+        "log, then reads them back and compares their number and contents. If it was\n"
+        "interrupted, or to copy what was published since, run it again: it continues\n"
+        "where it stopped. Run only one copy at a time.\n\n"
+        "With --follow, the command keeps copying new messages until you stop it, and\n"
+        "retries when a broker fails. Clients can then move over while both clusters\n"
+        "run.\n\n"
+        "With --move, it also carries the users with their secrets, the work groups with\n"
+        "their unfinished jobs, and the delayed messages. After the messages are copied,\n"
+        "it pauses the old groups, waits for their running jobs, and starts the new\n"
+        "groups. It needs an administrator at both brokers.\n\n"
+        "The statistics stay behind, and the command says how to move them.\n\n"
+        "Copies get new ids and times. Their meta has the old ones, under the keys\n" TARGET_COPY_OF
+        " and " COPY_TIME ".",
+    .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n"
+                "  hearsay copy --from http://old:3000 --from-credentials old.txt \\\n"
+                "      --to http://new:3000 --to-credentials new.txt --move --follow\n",
     CLI_ROWS(rows),
 };
 
@@ -76,6 +84,7 @@ struct id {
  * both halves of their 128-bit hashes. */
 struct sum {
     uint64_t count, high, low;
+    uint64_t expiring; /* further messages, which have a lifetime */
 };
 
 struct copy {
@@ -83,6 +92,8 @@ struct copy {
     struct source         from, to;
     struct target         out;
     struct progress       progress;
+    struct move          *move; /* outlives a failed attempt */
+    struct key_fate       keys;
     /* A bitmap for each stream of the old log, with a bit for each message that has a copy. */
     uint8_t **copied_bits;
     /* The sorted ids of copied messages that the bitmaps do not cover: messages that retention has
@@ -102,76 +113,17 @@ struct copy {
 
 /* ---- checksums of messages ---- */
 
-/* Appends a key and its value to the text to be hashed.  Strings are unescaped first, because
- * brokers of different releases may escape the same string differently. */
-static void
-add_text(struct buf *to, struct str key, const struct json_value *value)
-{
-    uint8_t   *room;
-    struct str text;
-    CHECK(buf_add(to, key) == ERR_OK && buf_add(to, STR("\0")) == ERR_OK);
-    CHECK(buf_room(to, value->raw.n + 1, &room) == ERR_OK);
-    if (json_text(value, room, &text) && text.n > 0)
-        memmove(room, text.p, text.n);
-    else if (value->kind != JSON_KIND_STRING && value->raw.n > 0)
-        memcpy(room, value->raw.p, text.n = value->raw.n);
-    room[text.n] = '\0';
-    buf_grew(to, text.n + 1);
-}
-
-static bool
-is_copy_meta(struct str key)
-{
-    return str_eq(key, STR(OF)) || str_eq(key, STR(TIME));
-}
-
-/* The JSON members that a copy takes over unchanged.  The entry is NULL for a member that readers
- * never see, and for "meta", which is handled separately because it gains "copy-of" and
- * "copy-time". */
-static const char *const carried[] = {
-    "topic",
-    "body",
-    "body_base64",
-#define PUBLISH_MEMBER(id, kind, kept, header, line, ...)                                          \
-    (kept) && PUBLISH_##id != PUBLISH_META ? (line) : NULL,
-#include "base/publish.def"
-#undef PUBLISH_MEMBER
-};
-enum { CARRIED = sizeof carried / sizeof *carried };
-
-static bool
-is_retain(const char *key)
-{
-    return key && strcmp(key, "retain") == 0;
-}
-
-/* Opens the message's meta object as `meta`.  Returns NULL if the message has none. */
-static const struct json_value *
-meta_of(const struct source_message *m, struct view *meta)
-{
-    const struct json_value *value = view_get(&m->view, "meta");
-    return value && value->kind == JSON_KIND_OBJECT && view_open(meta, value->raw) ? value : NULL;
-}
-
+/* A message with a lifetime may expire between the reads of the two clusters, so its receipt has to
+ * do. */
 static void
 add_sum(struct copy *c, struct sum *sum, const struct source_message *m)
 {
-    struct view    meta;
-    struct hash128 hash;
-    uint64_t       half[2];
-    buf_reset(&c->text);
-    for (size_t i = 0; i < CARRIED; i++) {
-        const struct json_value *value = carried[i] ? view_get(&m->view, carried[i]) : NULL;
-        if (!value && is_retain(carried[i]) && meta_of(m, &meta))
-            value = view_get(&meta, RETAIN);
-        if (value)
-            add_text(&c->text, str_of(carried[i]), value);
+    uint64_t half[2];
+    if (copy_line_expires(&m->view)) {
+        sum->expiring++;
+        return;
     }
-    for (uint32_t i = 0; meta_of(m, &meta) && i < meta.all.count; i++)
-        if (!is_copy_meta(meta.all.at[i].key) && !str_eq(meta.all.at[i].key, STR(RETAIN)))
-            add_text(&c->text, meta.all.at[i].key, &meta.all.at[i].value);
-    const struct str text = buf_str(&c->text);
-    hash                  = hash128(&text, 1);
+    const struct hash128 hash = copy_line_hash(&c->text, &m->view);
     memcpy(half, hash.b, sizeof half);
     sum->count++;
     sum->high += half[0];
@@ -248,16 +200,16 @@ static int
 read_copies(struct copy *c, const char *activity)
 {
     struct source_message m;
-    struct view           meta;
-    struct id             id;
+    struct mark           id;
     uint64_t              count = 0;
     int                   code;
     progress_init(&c->progress, !options_flag(c->o, "quiet"));
     while (source_next(&c->to, &m, &code)) {
         progress_share(&c->progress, activity, ++count, c->to.expected);
-        if (!meta_of(&m, &meta) || !source_parse_id(view_get(&meta, OF), &id.stream, &id.seq))
-            continue;
-        count_copy(c, id, &m);
+        if (copy_line_find_id(&m.view, TARGET_COPY_OF, &id))
+            count_copy(c, (struct id){id.stream, id.seq}, &m);
+        else
+            move_note_delayed(c->move, &m.view);
     }
     progress_clear(&c->progress);
     if (c->outside_ids)
@@ -301,41 +253,22 @@ read_earlier_copies(struct copy *c)
 
 /* ---- copying ---- */
 
-static void
-append_member(struct buf *to, struct str key, const struct json_value *value)
+/* A delayed message that has been carried is published in both clusters. */
+static bool
+is_published_twice(struct copy *c, const struct source_message *m)
 {
-    bool is_text = value->kind == JSON_KIND_STRING;
-    buf_append(to, to->p[to->start + to->n - 1] == '{' ? STR("\"") : STR(",\""));
-    buf_append(to, key);
-    buf_append(to, is_text ? STR("\":\"") : STR("\":"));
-    buf_append(to, value->raw);
-    buf_append(to, is_text ? STR("\"") : STR(""));
+    return move_has_carried(c->move, &m->view) && !is_copied(c, (struct id){m->stream, m->seq});
 }
 
-/* Encodes the copy of `m` as a line for POST /topics.  If `m` is itself a copy, its "copy-time" is
- * kept, so that it remains the time of the first original. */
-static struct str
-write_line(struct copy *c, const struct source_message *m)
+static int
+copy_message(struct copy *c, const struct source_message *m)
 {
-    struct view meta;
-    bool        has_meta = meta_of(m, &meta) != NULL;
-    bool        has_lost = view_get(&m->view, "outranked") != NULL;
-    buf_reset(&c->line);
-    buf_append(&c->line, STR("{"));
-    for (size_t i = 0; i < CARRIED; i++)
-        if (carried[i] && view_get(&m->view, carried[i]) && !(has_lost && is_retain(carried[i])))
-            append_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
-    buf_append(&c->line, STR(",\"meta\":{"));
-    for (uint32_t i = 0; has_meta && i < meta.all.count; i++)
-        if (!is_copy_meta(meta.all.at[i].key))
-            append_member(&c->line, meta.all.at[i].key, &meta.all.at[i].value);
-    append_member(&c->line, STR(OF), view_get(&m->view, "id"));
-    const struct json_value *time = has_meta ? view_get(&meta, TIME) : NULL;
-    append_member(&c->line, STR(TIME), time ? time : view_get(&m->view, "time"));
-    if (has_lost && !(has_meta && view_get(&meta, RETAIN)))
-        buf_append(&c->line, STR(",\"" RETAIN "\":\"true\""));
-    buf_append(&c->line, STR("}}"));
-    return buf_str(&c->line);
+    if (is_copied(c, (struct id){m->stream, m->seq}) || is_published_twice(c, m))
+        return EXIT_OK;
+    if (view_get(&m->view, "key_hash"))
+        left_behind_warn_of_keys(c->o, &c->keys);
+    return target_put(&c->out, ++c->number,
+                      copy_line_write(&c->line, &m->view, wall_now(), c->keys.copies_keep_hash));
 }
 
 static int
@@ -346,10 +279,9 @@ copy_all(struct copy *c)
     int                   code, sent = EXIT_OK;
     progress_init(&c->progress, !options_flag(c->o, "quiet"));
     while (sent == EXIT_OK && source_next(&c->from, &m, &code)) {
-        if (source_has(&c->from, m.stream, m.seq))
+        if (source_has(&c->from, m.stream, m.seq) && !is_published_twice(c, &m))
             add_sum(c, &c->originals, &m);
-        if (!is_copied(c, (struct id){m.stream, m.seq}))
-            sent = target_put(&c->out, ++c->number, write_line(c, &m));
+        sent = copy_message(c, &m);
         progress_share(&c->progress, "copying", ++count, c->from.expected);
     }
     progress_clear(&c->progress);
@@ -358,34 +290,76 @@ copy_all(struct copy *c)
     return sent != EXIT_OK ? sent : code;
 }
 
-/* Copies new messages until a signal arrives.  Messages beyond the initial heads that an earlier
- * run has copied are in `outside_ids`, and are skipped. */
+/* Copies one page of new messages.  Messages beyond the
+ * initial heads that an earlier run has copied are in `outside_ids`, and are skipped. */
+static int
+copy_next_page(struct copy *c)
+{
+    struct source_message m;
+    const uint64_t        missing = c->from.missing;
+    int                   code = source_follow(&c->from), sent = EXIT_OK;
+    while (code == EXIT_OK && sent == EXIT_OK && source_next(&c->from, &m, &code))
+        sent = copy_message(c, &m);
+    code = sent != EXIT_OK ? sent : code != EXIT_OK ? code : target_flush(&c->out);
+    if (c->from.missing > missing)
+        cli_sayf(c->o, "messages that were removed or lost before they could be read: %llu\n",
+                 (unsigned long long)(c->from.missing - missing));
+    return code;
+}
+
+/* Copies new messages until a signal arrives. */
 static int
 copy_new(struct copy *c)
 {
-    struct source_message m;
-    uint64_t              before = c->out.published, missing = c->from.missing;
-    int                   code = EXIT_OK, sent = EXIT_OK;
+    uint64_t before = c->out.published;
+    int      code   = EXIT_OK;
     stop_catch();
     if (!options_flag(c->o, "quiet"))
         fprintf(stderr, "copying new messages, until Ctrl-C\n");
-    while (code == EXIT_OK && stop_signal() == 0) {
-        code = source_follow(&c->from);
-        while (code == EXIT_OK && sent == EXIT_OK && source_next(&c->from, &m, &code))
-            if (!is_copied(c, (struct id){m.stream, m.seq}))
-                sent = target_put(&c->out, ++c->number, write_line(c, &m));
-        code = sent != EXIT_OK ? sent : code != EXIT_OK ? code : target_flush(&c->out);
-        if (c->from.missing > missing)
-            fprintf(stderr,
-                    "hearsay " NAME
-                    ": messages that were removed or lost before they could be read: %llu\n",
-                    (unsigned long long)(c->from.missing - missing));
-        missing = c->from.missing;
-    }
+    while (code == EXIT_OK && stop_signal() == 0)
+        code = copy_next_page(c);
     if (!options_flag(c->o, "quiet"))
         fprintf(stderr, "%llu new messages copied\n",
                 (unsigned long long)(c->out.published - before));
     return code;
+}
+
+/* Copies the messages that the old cluster has by now, although more may keep coming. */
+static int
+catch_up(struct copy *c)
+{
+    struct source present;
+    int           code = source_open(&present, NAME, c->from.h, options_value(c->o, "topic"));
+    for (bool is_done = false; code == EXIT_OK && !is_done;) {
+        code    = copy_next_page(c);
+        is_done = source_has_passed(&c->from, &present);
+    }
+    source_close(&present);
+    return code;
+}
+
+/* Every job that is finished at --from has to have its copy before the new group hears of it. */
+static int
+hand_over(struct copy *c)
+{
+    int code = move_stop_groups(c->move);
+    if (code == EXIT_OK)
+        code = move_carry_delayed(c->move);
+    if (code == EXIT_OK)
+        code = catch_up(c);
+    if (code == EXIT_OK && c->out.failed > 0)
+        return EXIT_ERROR;
+    return code == EXIT_OK ? move_start_groups(c->move, &c->from) : code;
+}
+
+/* Programs that still used --from may have added users and delayed messages. */
+static int
+end_following(struct copy *c)
+{
+    int code = move_carry_users(c->move);
+    if (code == EXIT_OK)
+        code = move_carry_delayed(c->move);
+    return code == EXIT_OK ? catch_up(c) : code;
 }
 
 /* ---- both brokers ---- */
@@ -433,7 +407,8 @@ compare_sums(const struct copy *c)
                 "hearsay " NAME ": --from has %llu messages, and --to has copies of %llu%s; look "
                 "for refused messages above, and for rules of --to that remove or do not store "
                 "messages\n",
-                (unsigned long long)a->count, (unsigned long long)b->count,
+                (unsigned long long)(a->count + a->expiring),
+                (unsigned long long)(b->count + a->expiring),
                 a->count == b->count ? " with other contents" : "");
         return EXIT_ERROR;
     }
@@ -442,7 +417,7 @@ compare_sums(const struct copy *c)
                 (unsigned long long)c->duplicates);
     if (!options_flag(c->o, "quiet"))
         fprintf(stderr, "%llu copied now; %llu messages are the same at both (digest %016llx)\n",
-                (unsigned long long)c->out.published, (unsigned long long)a->count,
+                (unsigned long long)c->out.published, (unsigned long long)(a->count + a->expiring),
                 (unsigned long long)(a->high ^ a->low));
     return c->out.failed > 0 ? EXIT_ERROR : EXIT_OK;
 }
@@ -450,8 +425,17 @@ compare_sums(const struct copy *c)
 static int
 run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
 {
-    struct option_value same = {0}; /* read the same topics at the new cluster */
-    int                 code = source_open(&c->from, NAME, from, options_value(c->o, "topic"));
+    struct option_value same  = {0}; /* read the same topics at the new cluster */
+    const bool          moves = options_flag(c->o, "move"), follows = options_flag(c->o, "follow");
+    int                 code = moves ? move_check_brokers(c->move) : EXIT_OK;
+    if (code == EXIT_USAGE)
+        return code;
+    if (code == EXIT_OK)
+        code = source_open(&c->from, NAME, from, options_value(c->o, "topic"));
+    if (moves) { /* the first job may die, or be retried, while the copy runs */
+        source_add_filter(&c->from, "$dead/#");
+        source_add_filter(&c->from, "$again/#");
+    }
     for (unsigned i = 0; i < c->from.filter_count; i++)
         same.text[same.count++] = c->from.filter[i];
     if (code == EXIT_OK)
@@ -462,7 +446,11 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
                         "has all messages\n");
         return EXIT_USAGE;
     }
-    c->has_begun   = code == EXIT_OK;
+    if (code == EXIT_OK && moves && (code = move_prepare(c->move)) == EXIT_USAGE)
+        return code;
+    c->has_begun = code == EXIT_OK;
+    if (code == EXIT_OK)
+        c->keys = left_behind_judge_keys(from, to);
     c->copied_bits = mem_new((c->from.stream_count + 1) * sizeof *c->copied_bits);
     if (code == EXIT_OK)
         code = read_earlier_copies(c);
@@ -472,11 +460,22 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
         code = source_extend(&c->to);
     if (code == EXIT_OK)
         code = read_copies(c, "comparing");
-    if (code == EXIT_OK)
+    if (code == EXIT_OK) {
         copy_history_advise(c->o, from, to, c->first_time);
+        left_behind_name_state(c->o, from, moves);
+    }
     int verdict = code == EXIT_OK ? compare_sums(c) : code;
-    if (code == EXIT_OK && options_flag(c->o, "follow"))
+    if (code == EXIT_OK && moves && verdict != EXIT_OK) {
+        cli_sayf(c->o, "the work groups and the delayed messages stay at --from until all messages "
+                       "are copied\n");
+        return verdict;
+    }
+    if (code == EXIT_OK && moves)
+        code = hand_over(c);
+    if (code == EXIT_OK && follows)
         code = copy_new(c);
+    if (code == EXIT_OK && moves && follows)
+        code = end_following(c);
     c->is_interrupted = code != EXIT_OK;
     return code != EXIT_OK ? code : c->out.failed > 0 ? EXIT_ERROR : verdict;
 }
@@ -499,11 +498,11 @@ free_copy(struct copy *c)
 /* Runs the copy; with --follow, it starts over after each failure.  Only the new cluster knows
  * which copies were stored before a failure, so each attempt reads it again. */
 static int
-run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to)
+run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to, struct move *move)
 {
     enum { AGAIN_MS = 2000 };
     for (bool has_begun = false;; poll(NULL, 0, AGAIN_MS)) {
-        struct copy c = {.o = o};
+        struct copy c = {.o = o, .move = move};
         target_init(&c.out, NAME, to, "message");
         buf_init(&c.line, 0);
         buf_init(&c.text, 0);
@@ -546,10 +545,18 @@ cli_copy(int argc, char **argv)
             &o, "--data or --config names one broker; name the other with either --from or --to\n");
         return EXIT_USAGE;
     }
+    if (options_flag(&o, "move") && options_value(&o, "topic")->count > 0) {
+        cli_sayf(
+            &o,
+            "--move carries all work groups, which need all their messages: leave out --topic\n");
+        return EXIT_USAGE;
+    }
     struct hearsay *from = open_side(&o, "from", "from-credentials");
     if (from)
         to = open_side(&o, "to", "to-credentials");
-    code = to ? run_until_done(&o, from, to) : EXIT_USAGE;
+    struct move move = {.o = &o, .from = from, .to = to};
+    code             = to ? run_until_done(&o, from, to, &move) : EXIT_USAGE;
+    move_fini(&move);
     hearsay_close(to);
     hearsay_close(from);
     return code;

@@ -206,9 +206,9 @@ read_gaps(struct source *s, const struct view *all)
     }
 }
 
-/* Returns true if the cursor has reached or passed the head of every stream. */
+/* Returns true if the cursor of `s` has reached or passed the head of every stream of `heads`. */
 static bool
-has_passed_heads(const struct source *s)
+has_passed_heads(const struct source *s, const struct source *heads)
 {
     struct vector seen = {0};
     uint64_t      stamp;
@@ -216,11 +216,18 @@ has_passed_heads(const struct source *s)
     size_t        passed = 0;
     if (cursor_decode(str_of(text_of(&s->cursor)), s->tag, &seen, &stamp, &why) == ERR_OK)
         for (uint32_t i = 0; i < seen.count; i++) {
-            const struct source_stream *at = source_stream(s, seen.at[i].stream);
+            const struct source_stream *at = source_stream(heads, seen.at[i].stream);
             passed += at && seen.at[i].seq >= at->head;
         }
     mem_free(seen.at);
-    return passed == s->stream_count;
+    return passed == heads->stream_count;
+}
+
+/* An empty answer means that the broker has waited for a second at the end of its log. */
+bool
+source_has_passed(const struct source *s, const struct source *later)
+{
+    return s->page.n == 0 || has_passed_heads(s, later);
 }
 
 /* Fetches the next page of the log.  An empty page means that the log has ended. */
@@ -353,6 +360,16 @@ source_open(struct source *s, const char *command, struct hearsay *h,
 }
 
 void
+source_add_filter(struct source *s, const char *filter)
+{
+    for (unsigned i = 0; i < s->filter_count; i++)
+        if (strcmp(s->filter[i], filter) == 0)
+            return;
+    if (s->filter_count < SOURCE_FILTERS_MAX)
+        s->filter[s->filter_count++] = filter;
+}
+
+void
 source_close(struct source *s)
 {
     buf_fini(&s->filters);
@@ -394,7 +411,7 @@ turn_page(struct source *s)
     }
     int code = s->state == SOURCE_LOG ? read_page(s) : read_retained(s, &more);
     if (s->state == SOURCE_LOG && s->is_unordered)
-        s->is_last_page = s->page.n == 0 || has_passed_heads(s);
+        s->is_last_page = s->page.n == 0 || has_passed_heads(s, s);
     else if (s->state == SOURCE_LOG && s->rest.n == 0)
         s->state = SOURCE_ENDED;
     if (s->state == SOURCE_RETAINED && !more) {

@@ -80,6 +80,8 @@ int source_open(struct source *s, const char *command, struct hearsay *h,
  * EXIT_ERROR if the broker could not read all messages. */
 int source_open_range(struct source *s, const char *command, struct hearsay *h,
                       const struct option_value *filter, const struct hearsay_range *range);
+/* Adds a borrowed filter before the first source_next(), if it is new and there is room. */
+void source_add_filter(struct source *s, const char *filter);
 /* Frees the source, but does not close its handle. */
 void source_close(struct source *s);
 /* Notes the broker's current heads as the new end, so that source_next() continues from where it
@@ -100,6 +102,9 @@ int source_extend(struct source *s);
  * that page.  With JetStream, the first call goes back to the noted heads, so that the skipped
  * messages are fetched again. */
 int source_follow(struct source *s);
+/* Returns true if the pages of source_follow() have covered all messages that the broker had when
+ * `later` was opened. */
+bool source_has_passed(const struct source *s, const struct source *later);
 /* Returns true with the next message in *m, and blocks if it has to fetch a page.  The texts in
  * *m are valid until the next source_next(), source_follow() or source_close().  Returns false
  * at the end, with *code set to EXIT_OK, or after an error, with another exit code in *code. */

@@ -78,6 +78,12 @@ struct group_options {
 #define GROUP_DEFAULT_OPTIONS                                                                      \
     ((struct group_options){.lease_ms = 30000, .retry_ms = 1000, .attempts = 10, .in_flight = 1000})
 
+/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0.  A
+ * topic with fewer levels is hashed as a whole.  `levels` must be at least 1, which the function
+ * does not check.  Snapshots store the id, so it has to be the same on all brokers and in all
+ * releases. */
+uint64_t ordering_key_of_topic(struct str topic, uint64_t levels);
+
 /* ---- the groups of a broker ---- */
 
 /* A callback that returns true if message `m` is on this broker's disk, or will never

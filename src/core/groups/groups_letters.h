@@ -17,7 +17,7 @@
 /* The header lines of a retried job, which no client can write. */
 #define AGAIN_HEADERS "again-"
 #define AGAIN_OF_HEADER "again-of: " /* the id and wall-clock time of the message that has died */
-#define AGAIN_KEY_HEADER "again-once: " /* that message's idempotency key, only for `key_hash` */
+#define AGAIN_KEY_HEADER "again-once: " /* its key, only for `key_hash`; copies have it, too */
 #define AGAIN_GENERATION_HEADER "again-generation: " /* of the group, at the retry */
 /* A job whose topic is too long or too deep for "$again/NAME/TOPIC" returns on "$again/NAME", with
  * its topic in this header line. */

@@ -484,11 +484,6 @@ bool group_has_unsnapshotted_runs(const struct group *g);
 
 /* ---- groups_ordering.c ---- */
 
-/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0.  A
- * topic with fewer levels is hashed as a whole.  `levels` must be at least 1, which the function
- * does not check.  Snapshots store the id, so it has to be the same on all brokers and in all
- * releases. */
-uint64_t ordering_key_of_topic(struct str topic, uint64_t levels);
 /* Returns the first message with this key that is open or held, or NULL if there is none. */
 struct group_item *ordering_first(const struct group_order_key *order_key);
 /* Returns true if the item may be handed out without waiting for another message: the group is not

@@ -1,11 +1,14 @@
 /* What operators ask for: /cluster, health, metrics; and the upgrade to a peer link. */
 #include "front/http/http.h"
 
+#include "base/big_endian.h"
 #include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/connectors.h"
 #include "front/group_report.h"
+#include "front/key_hash.h"
+#include "front/partners.h"
 #include "front/rates.h"
 #include "front/releases.h"
 #include "front/reload.h"
@@ -222,6 +225,8 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     heads(out, server_vector(s));
     render_count(out, "lack", v.lack);
     render_count(out, "retained", server_totals(s).retained);
+    render_key(out, "key_hash_id");
+    render_hex(out, be_get(key_hash_of(STR("id"), STR("")).b, 8));
     flag(out, "io_uring", server_uses_io_uring(s));
     mqtt(out, s);
     server_render_connectors(s, out);
@@ -307,6 +312,9 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
         return text;
     case READINESS_FULL:
     case READINESS_DISK:
+        if (server_partners(s))
+            return "the NATS servers are full, or have less room than disk-reserve; reading "
+                   "continues";
         return r->disk_hangs ? "the disk has not answered within disk-timeout: check it"
                              : "the disk is full or refuses writes; reading continues";
     case READINESS_STREAMS:

@@ -1,14 +1,15 @@
 /* http_delayed.c - GET /delayed/{filter} lists the delayed messages that wait, and DELETE
- * /delayed/{id} cancels one.
+ * /delayed/{id} cancels one.  GET /move/delayed lists all of them with their bodies.
  *
  * The list is sorted by due time and id.  A page that is not the last has "next", the due time and
  * id of the following message, which the client passes as ?from=. */
 #include "front/http/http_removal.h"
 
+#include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
-#include "front/delays.h"
+#include "front/move.h"
 #include "front/render.h"
 
 #include <stdlib.h>
@@ -31,7 +32,8 @@ compare_messages(const void *a, const void *b)
 }
 
 /* Selects the messages of the page and at least one more, if there is one, in their order.  Sorting
- * all 100,000 messages would hold up the loop, so the later half of a full array is dropped. */
+ * all 100,000 messages would hold up the loop, so the later half of a full array is dropped.  An
+ * empty filter selects all topics. */
 static size_t
 select_page(const struct conn *c, struct str filter, const struct delayed_message *from,
             const struct delayed_message *selected[SELECTED_MAX])
@@ -39,7 +41,8 @@ select_page(const struct conn *c, struct str filter, const struct delayed_messag
     const struct delayed_message *m, *last = NULL;
     size_t                        count = 0;
     for (size_t at = 0; (m = server_next_delayed(conn_server(c), &at));) {
-        if (is_before(m, from) || (last && is_before(last, m)) || !filter_match(filter, m->topic) ||
+        if (is_before(m, from) || (last && is_before(last, m)) ||
+            (filter.n > 0 && !filter_match(filter, m->topic)) ||
             !(conn_may_read(c, m->topic) || conn_owns_delayed(c, m)))
             continue;
         selected[count++] = m;
@@ -85,6 +88,14 @@ render_delayed(struct buf *out, const struct delayed_message *m)
     buf_sayf(out, ",\"time\":\"%s\",\"due\":\"%s\",\"bytes\":%zu}", accepted, due, m->body_bytes);
 }
 
+static void
+render_next(struct buf *out, const struct delayed_message *m)
+{
+    char id[MARK_TEXT_BYTES];
+    mark_text(m->id, id);
+    buf_sayf(out, ",\"next\":\"%llu.%s\"", (unsigned long long)m->due.ms, id);
+}
+
 enum err
 http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -114,16 +125,90 @@ http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         render_delayed(out, selected[i]);
     }
     render(out, STR("]"));
-    if (count > PAGE_MESSAGES) {
-        char id[MARK_TEXT_BYTES];
-        mark_text(selected[PAGE_MESSAGES]->id, id);
-        buf_sayf(out, ",\"next\":\"%llu.%s\"", (unsigned long long)selected[PAGE_MESSAGES]->due.ms,
-                 id);
-    }
+    if (count > PAGE_MESSAGES)
+        render_next(out, selected[PAGE_MESSAGES]);
     render(out, STR("}\n"));
     http_reply_json(c, h, buf_str(out));
     return ERR_OK;
 }
+
+/* ---- GET /move/delayed ---- */
+
+struct export_call {
+    struct buf messages, next; /* parts of the answer */
+};
+
+static void
+free_export(struct http_conn *h)
+{
+    struct export_call *call = h->call_state;
+    buf_fini(&call->messages);
+    buf_fini(&call->next);
+    mem_free(call);
+}
+
+static void
+reply_not_exported(struct conn *c)
+{
+    http_reply_problem(
+        c, conn_state(c), 503, "not_ready",
+        "the delayed messages cannot be read now, perhaps because another copy reads "
+        "them: try again");
+}
+
+static void
+on_exported(struct conn *c, const struct entry *e, struct wall due)
+{
+    struct http_conn   *h    = conn_state(c);
+    struct export_call *call = h->call_state;
+    if (e) {
+        render(&call->messages, call->messages.n > 0 ? STR(",") : STR(""));
+        render_message_without_stamp(&call->messages, e);
+        call->messages.n--; /* reopen the object to add a member */
+        render_time(&call->messages, "due", due);
+        render(&call->messages, STR("}"));
+    } else if (due.ms == 0) {
+        reply_not_exported(c);
+    } else {
+        buf_reset(&h->text);
+        buf_sayf(&h->text, "{\"delayed\":[%.*s]%.*s}\n", STR_ARG(buf_str(&call->messages)),
+                 STR_ARG(buf_str(&call->next)));
+        http_reply_json(c, h, buf_str(&h->text));
+    }
+}
+
+enum err
+http_move_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    enum { EXPORTED_BYTES = 1 << 20 };
+    static const struct solo_call solo = {.ousted = http_call_abort, .close = free_export};
+    const struct delayed_message *selected[SELECTED_MAX];
+    struct delayed_message        from;
+    struct http_arguments         a;
+    if (!http_params_read(c, ask, &http_delayed_params, &a))
+        return ERR_OK;
+    if (!read_from(a.value[FROM].text, &from)) {
+        http_refuse_parameter(c, "from must be the `next` of the page before");
+        return ERR_OK;
+    }
+    const size_t found = select_page(c, STR(""), &from, selected);
+    size_t       count = 0;
+    for (size_t bytes = 0; count < found && count < PAGE_MESSAGES && bytes < EXPORTED_BYTES;
+         count++)
+        bytes += selected[count]->body_bytes;
+    struct export_call *call = mem_new(sizeof *call);
+    h->call                  = &solo;
+    h->call_state            = call;
+    if (count < found)
+        render_next(&call->next, selected[count]);
+    if (count == 0)
+        on_exported(c, NULL, server_wall(conn_server(c)));
+    else if (!server_export_delayed(c, selected, count, on_exported))
+        reply_not_exported(c);
+    return ERR_OK;
+}
+
+/* ---- DELETE /delayed/{id} ---- */
 
 static void
 reply_to_cancel(struct conn *c, struct http_conn *h, enum err err)

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "codec/json.h"
 #include "core/types/vector.h"
+#include "front/access.h"
 #include "front/http/http_preparse.h"
 #include "front/http/http_options.h"
 #include "front/http/line_object.h"
@@ -513,6 +514,8 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
         read.why = line_object_read(server_facts(conn_server(c)), buf_str(&l->meta), &l->room,
                                     &l->headers, line, &read);
     const char *why = read.why;
+    if (!why && read.has_key_hash && !conn_has_right(c, RIGHT_ADMIN))
+        why = "only an administrator may set \"copied_key_hash\": leave it out";
     l->had_options =
         read.options.key.n > 0 || (read.args.headers.n > 0 && !read.options.is_deferred);
     choose_key(l, &read.options);

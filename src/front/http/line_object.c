@@ -2,7 +2,9 @@
 
 #include "codec/base64.h"
 #include "codec/json.h"
+#include "core/groups/groups_letters.h"
 #include "core/topics/filter.h"
+#include "front/key_hash.h"
 #include "front/publish_object.h"
 #include "front/render.h"
 
@@ -77,6 +79,13 @@ line_object_read(const struct server_facts *facts, struct str meta, struct buf *
     why = publish_object_read(&object, at, &read->options, headers);
     if (why)
         return why;
+    const struct json_value *key_hash = json_given(&m, STR("copied_key_hash"));
+    read->has_key_hash                = key_hash != NULL;
+    if (key_hash && (key_hash->kind != JSON_KIND_STRING ||
+                     !key_hash_parse(key_hash->raw, &(struct hash128){0})))
+        return "\"copied_key_hash\" must be the key_hash of a message: 32 hex digits";
+    if (key_hash)
+        buf_sayf(headers, AGAIN_KEY_HEADER KEY_HASH_COPIED "%.*s\n", STR_ARG(key_hash->raw));
     publish_options_write(&read->options, headers);
     add_request_meta(headers, meta);
     args->headers = buf_str(headers);

@@ -18,6 +18,9 @@
 struct line_read {
     struct publish_args    args;    /* the parser sets topic, body, headers and memory */
     struct publish_options options; /* in: the request's defaults; out: the options of this line */
+    /* The line has "copied_key_hash" (key_hash.h).  With it, a publisher could make readers drop
+     * another user's message as a repeat, so the caller accepts it only from an administrator. */
+    bool has_key_hash;
     /* The caller may keep the result of line_object_read() here.  The parser does not touch it. */
     const char *why;
 };

@@ -39,7 +39,8 @@ read_general_line(struct str line, uint8_t *room, struct buf scratch[2], struct 
     const struct publish_options    *o        = &r.options;
     if (!str_starts(line, STR("{")) ||
         line_object_read(&no_limit, STR(""), &scratch[0], &scratch[1], line, &r) ||
-        publish_options_are_delayed(o) || o->copies != 0 || o->timeout_ms != UINT32_MAX ||
+        r.has_key_hash || publish_options_are_delayed(o) || o->copies != 0 ||
+        o->timeout_ms != UINT32_MAX ||
         a->topic.n + a->body.n + a->headers.n + o->key.n + o->after.n > line.n)
         return false;
     found->topic   = str_copy(&room, a->topic);

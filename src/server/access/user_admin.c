@@ -7,8 +7,10 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "front/move.h"
 #include "front/releases.h"
 #include "front/take.h"
+#include "front/users.h"
 #include "io/entropy.h"
 #include "server/access/access_private.h"
 #include "server/core_access.h"
@@ -32,12 +34,12 @@ is_empty_deny_list(const struct user *u, int member)
 }
 
 static void
-render_list_entry(const struct user *u, struct buf *out)
+render_list_entry(const struct user *u, bool has_hash, struct buf *out)
 {
     struct str hash = str_of(u->hash);
     buf_append(out, STR("{"));
     for (int m = 0; m < USER_MEMBERS; m++)
-        if (m != USER_HASH && !is_empty_deny_list(u, m)) {
+        if ((m != USER_HASH || has_hash) && !is_empty_deny_list(u, m)) {
             user_render(u, (enum user_member)m, out);
             buf_append(out, STR(","));
         }
@@ -48,8 +50,8 @@ render_list_entry(const struct user *u, struct buf *out)
     buf_append(out, STR("\"}"));
 }
 
-void
-server_list_users(const struct server *s, struct buf *out)
+static size_t
+render_users(const struct server *s, bool has_hashes, struct buf *out)
 {
     const struct users *all  = &s->access->users;
     const struct user **user = mem_new((all->by_id.count + 1) * sizeof(void *));
@@ -62,9 +64,24 @@ server_list_users(const struct server *s, struct buf *out)
     qsort(user, n, sizeof(void *), compare_names);
     for (size_t i = 0; i < n; i++) {
         buf_append(out, i > 0 ? STR(",") : STR(""));
-        render_list_entry(user[i], out);
+        render_list_entry(user[i], has_hashes, out);
     }
     mem_free(user);
+    return n;
+}
+
+void
+server_list_users(const struct server *s, struct buf *out)
+{
+    render_users(s, false, out);
+}
+
+void
+server_export_users(const struct conn *c, struct buf *out)
+{
+    const size_t count = render_users(c->server, true, out);
+    tracef(TRACE_INFO, "'%.*s' has read the secret of key_hash, and the hashes of %zu users",
+           STR_ARG(conn_caller_name(c)), count);
 }
 
 const char *

@@ -30,6 +30,7 @@
 #include "front/access.h"
 #include "front/cluster.h"
 #include "front/cloudevents.h"
+#include "front/move.h"
 #include "front/sender.h"
 #include "front/take.h"
 #include "front/users.h"
@@ -91,10 +92,12 @@ struct delays {
     uint32_t       publishing_count; /* delays in PUBLISHED or DELETING */
     /* Delays in READING.  These and the publishing ones are near the front of `due`, so the counts
      * spare the searches for them the rest of a long list. */
-    uint32_t    reading_count;
-    bool        may_publish, is_reading;
-    struct mono retry_at; /* after a message was not stored, none is published before this */
-    uint64_t    last_id;  /* that this process has made; 0: none */
+    uint32_t          reading_count;
+    bool              may_publish, is_reading;
+    struct mono       retry_at; /* after a message was not stored, none is published before this */
+    uint64_t          last_id;  /* that this process has made; 0: none */
+    delayed_exported *exported; /* not NULL while server_export_delayed() reads */
+    uint64_t          exporter; /* the handle of its connection */
 };
 
 /* ---- the heap of waiting delays ---- */
@@ -606,6 +609,56 @@ read_due(struct delays *all)
         server_read_records(all->server, buf_str(&keys), on_read, all);
     buf_fini(&keys);
 }
+
+/* ---- exporting ---- */
+
+static void
+on_export_read(void *ctx, const struct record_set *records)
+{
+    struct delays    *all      = ctx;
+    struct conn      *c        = pool_find(&all->server->conns.pool, all->exporter);
+    delayed_exported *exported = all->exported;
+    all->exported              = NULL;
+    if (!c || conn_is_closing(c))
+        return;
+    for (uint32_t i = 0; records && i < records->rows; i++) {
+        const struct record *r = &records->row[i];
+        struct msg           m;
+        struct wall          due;
+        if (!delayed_parse(r->body, &due.ms, &m) ||
+            sender_problem(all->server, strip_sender(&m.headers), m.topic))
+            continue;
+        const struct entry e = {.mark    = r->mark,
+                                .wall    = r->wall,
+                                .topic   = m.topic,
+                                .headers = m.headers,
+                                .body    = m.body};
+        exported(c, &e, due);
+    }
+    exported(c, NULL, records ? server_wall(all->server) : (struct wall){0});
+}
+
+bool
+server_export_delayed(struct conn *c, const struct delayed_message *const *message, size_t count,
+                      delayed_exported *exported)
+{
+    struct delays *all  = c->server->dispatch.delays;
+    struct buf     keys = {0};
+    char           key[KEY_BYTES];
+    if (all->exported || !server_knows_users(c->server))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        format_key(LIST_OF((uintptr_t)message[i], struct delay, message)->id, key);
+        buf_sayf(&keys, "%s\n", key);
+    }
+    all->exported = exported;
+    all->exporter = pool_handle(c);
+    server_read_records(c->server, buf_str(&keys), on_export_read, all);
+    buf_fini(&keys);
+    return true;
+}
+
+/* ---- turns ---- */
 
 void
 delays_turn(struct server *s, bool may_publish)

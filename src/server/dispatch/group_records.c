@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "core/groups/groups_alarms.h"
 #include "core/groups/groups_figures.h"
+#include "core/groups/groups_import.h"
 #include "core/groups/groups_letters.h"
 #include "core/groups/groups_owner.h"
 #include "core/groups/groups_pause.h"
@@ -14,10 +15,12 @@
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/hook_group.h"
+#include "front/move.h"
 #include "front/partners.h"
 #include "front/past.h"
 #include "front/releases.h"
 #include "front/take.h"
+#include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
 #include "server/sections/start.h"
@@ -180,6 +183,24 @@ write_owner(struct server *s, struct str group, uint64_t user)
     groups_write_owner(server_groups(s), group, user, &headers, &body);
     const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
     enum err                  e    = server_publish_own(s, &args);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+enum err
+server_import_progress(struct conn *c, const struct group *g, struct str lines, uint64_t owner,
+                       uint64_t ref, const char **why)
+{
+    struct server *s       = c->server;
+    struct buf     headers = {0}, body = {0};
+    *why       = group_write_import(g, lines, server_vector(s), entropy_u64() | 1, &headers, &body);
+    enum err e = *why ? ERR_INVALID : owner != 0 ? write_owner(s, group_name(g), owner) : ERR_OK;
+    const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
+    if (e == ERR_BUSY)
+        server_wait_busy(c);
+    if (e == ERR_OK)
+        e = server_publish(c, &args, ref);
     buf_fini(&headers);
     buf_fini(&body);
     return e;

@@ -484,6 +484,8 @@ def remove_group(scene):
 @row("HTTP GET /config", ADMIN, path="/config", sign='"options"')
 @row("HTTP GET /section-kinds", ADMIN, path="/section-kinds", sign='"kinds"')
 @row("HTTP GET /sections", ADMIN, path="/sections", sign='"sections"')
+@row("HTTP GET /move", ADMIN, path="/move", sign='"hash"')
+@row("HTTP GET /move/delayed", ADMIN, path="/move/delayed", sign='"delayed"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /users/{name}", ADMIN, path="/users/anonymous?publish=a", sign='"allowed"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
@@ -506,6 +508,14 @@ def forget_member(scene):
     client = scene.http()
     yield
     return b"no such member" in client.call("DELETE", "/cluster/127.0.0.1:1")[1]
+
+
+@row("HTTP POST /move/key-secret", ADMIN, path="/move/key-secret", sign=b"32 hex digits")
+@row("HTTP POST /move/groups/{name}", ADMIN, path="/move/groups/none", sign=b"no_group")
+def import_state(scene, path, sign):
+    client = scene.http()
+    yield
+    return sign in client.call("POST", path, "x")[1]
 
 
 @row("HTTP POST /hooks/{name}", ADMIN)

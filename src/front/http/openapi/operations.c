@@ -556,6 +556,30 @@ const struct api_operation api_operations[] = {
         .answers = upgrade_answers,
     },
     {
+        .route   = "GET /move",
+        .id      = "exportState",
+        .answers = JSON_ANSWER("its form may change between releases", "object"),
+    },
+    {
+        .route   = "GET /move/delayed",
+        .id      = "exportDelayed",
+        .query   = &http_delayed_params,
+        .answers = JSON_ANSWER("its form may change between releases", "object"),
+    },
+    {
+        .route   = "POST /move/key-secret",
+        .id      = "importKeySecret",
+        .body    = API_CONTENT({"text/plain", "string"}),
+        .answers = JSON_ANSWER("the secret is in force", "Changed"),
+    },
+    {
+        .route     = "POST /move/groups/{name}",
+        .id        = "importProgress",
+        .path_help = GROUP,
+        .body      = API_CONTENT({"text/plain", "string"}),
+        .answers   = JSON_ANSWER("the progress is on disk", "Changed"),
+    },
+    {
         .route   = "GET /peer",
         .id      = "upgradeToPeer",
         .answers = upgrade_answers,

@@ -93,6 +93,7 @@ static const struct api_field publish_line[] = {
     {"delay?", "string", "publish it after this duration"},
     {"at?", "time", "publish it at this time"},
     {"key?", "string", "a repeat with this key stores nothing"},
+    {"copied_key_hash?", "string", "for administrators: the key_hash that readers are to see"},
     {"lamport?", "integer", "the message gets a later Lamport time"},
     {"after?", "string", "order it after the messages that this cursor covers"},
     {"acks?", "0..16|string", "the copies to wait for: a number, majority or all"},
@@ -535,6 +536,11 @@ static const struct api_field engine_stream[] = {
     {"servers", "integer", "how many of its servers answer"},
     {"messages", "integer", ""},
     {"bytes", "integer", ""},
+    {"max_bytes?", "integer", "the size at which it removes its oldest messages"},
+    {"percent_full?", "integer", "bytes as a percentage of max_bytes"},
+    {"held_by", "string[]", "the servers that hold its replicas; empty without a NATS cluster"},
+    {"lagging", "string[]", "those of them that are silent, or lack messages so far"},
+    {"warning?", "string", "present while its replicas hold different messages"},
     {0},
 };
 
@@ -543,7 +549,8 @@ static const struct api_field engine[] = {
     {"server?", "string", "the NATS server to which the broker is connected"},
     {"problem?", "string", ""},
     {"acknowledged", "string", "says whether an acknowledged message is on disk"},
-    {"streams", "EngineStream[]", ""},
+    {"streams", "EngineStream[]", "those that hold the messages"},
+    {"state_streams", "EngineStream[]", "those that hold the records and the MQTT sessions"},
     {0},
 };
 
@@ -575,6 +582,7 @@ static const struct api_field cluster[] = {
     {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
     {"kept_settings?", "integer", "removed settings that reload-guard keeps in force"},
     {"abandoned_topics?", "AbandonedTopics", "present if topics pile up that nobody uses"},
+    {"key_hash_id", "string", "equal in two clusters if a key has the same key_hash in both"},
     {"engine?", "Engine", "present with JetStream"},
     {0},
 };

@@ -1,0 +1,341 @@
+#include "cli/data/move.h"
+
+#include "cli/data/copy_line.h"
+#include "core/types/vector.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NAME "copy"
+#define NO_SECRET "00000000000000000000000000000000"
+
+/* ---- sets of ids ---- */
+
+static int
+compare_ids(const void *a, const void *b)
+{
+    return mark_compare(*(const struct mark *)a, *(const struct mark *)b);
+}
+
+void
+id_set_add(struct id_set *set, struct mark id)
+{
+    buf_append(&set->ids, (struct str){(const uint8_t *)&id, sizeof id});
+}
+
+bool
+id_set_has(struct id_set *set, struct mark id)
+{
+    const size_t count = set->ids.n / sizeof id;
+    if (set->sorted_bytes < set->ids.n)
+        qsort(set->ids.p, count, sizeof id, compare_ids);
+    set->sorted_bytes = set->ids.n;
+    return count > 0 && bsearch(&id, set->ids.p, count, sizeof id, compare_ids);
+}
+
+/* ---- requests ---- */
+
+int
+move_ask(struct hearsay *h, const char *path, const struct hearsay_pair *param, size_t count,
+         struct buf *room, struct view *v)
+{
+    const char               *body;
+    size_t                    bytes;
+    const enum hearsay_status status = hearsay_get(h, path, param, count, &body, &bytes);
+    if (status != HEARSAY_OK)
+        return cli_fail(NAME, h, status);
+    buf_reset(room);
+    buf_append(room, (struct str){(const uint8_t *)body, bytes});
+    if (view_open(v, buf_str(room)))
+        return EXIT_OK;
+    fprintf(stderr, "hearsay " NAME ": %s does not answer like a Hearsay broker\n",
+            hearsay_broker(h));
+    return EXIT_ERROR;
+}
+
+int
+move_post(struct hearsay *h, const char *path, struct str body, bool is_text)
+{
+    const struct hearsay_request r = {"POST", path, is_text ? "text/plain" : NULL, body.p, body.n};
+    const char                  *answer;
+    size_t                       bytes;
+    const enum hearsay_status    status = hearsay_send(h, &r, &answer, &bytes);
+    return status == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, h, status);
+}
+
+/* The answers of both brokers to GET /move. */
+struct states {
+    struct buf  room[2];
+    struct view old, new;
+};
+
+static int
+fetch_states(const struct move *m, struct states *s)
+{
+    const int code = move_ask(m->from, "/move", NULL, 0, &s->room[0], &s->old);
+    return code == EXIT_OK ? move_ask(m->to, "/move", NULL, 0, &s->room[1], &s->new) : code;
+}
+
+static void
+free_states(struct states *s)
+{
+    buf_fini(&s->room[0]);
+    buf_fini(&s->room[1]);
+}
+
+/* ---- users ---- */
+
+/* The broker sorts its users by name.  Returns the object of the one with this name, or an empty
+ * text, and leaves *rest at the first user whose name is not lower. */
+static struct str
+seek_user(struct str *rest, struct str name)
+{
+    struct json_value item;
+    struct view       user;
+    struct buf        room  = {0};
+    int               order = 1;
+    for (struct str next = *rest; view_next(&next, &item) && view_open(&user, item.raw);
+         *rest           = next)
+        if ((order = str_compare(view_text(&user, "name", &room), name)) >= 0)
+            break;
+    buf_fini(&room);
+    return order == 0 ? item.raw : STR("");
+}
+
+static int
+add_user(const struct move *m, struct str name, struct str object)
+{
+    struct buf path = {0}, body = {0};
+    buf_sayf(&path, "/users/%.*s%c", STR_ARG(name), '\0');
+    buf_sayf(&body, "{\"add\":true,%.*s", STR_ARG(str_cut(object, 1, object.n)));
+    const int code = move_post(m->to, (const char *)path.p, buf_str(&body), false);
+    buf_fini(&path);
+    buf_fini(&body);
+    return code;
+}
+
+static void
+warn_of_other_user(const struct move *m, const struct view *user)
+{
+    struct buf name = {0};
+    view_show(view_get(user, "name"), &name);
+    cli_sayf(m->o,
+             "warning: --to has a user '%.*s' with another secret or other rights, and keeps "
+             "that one\n",
+             STR_ARG(buf_str(&name)));
+    buf_fini(&name);
+}
+
+static int
+add_missing_users(const struct move *m, const struct states *s)
+{
+    struct str         rest     = view_items(view_get(&s->old, "users"));
+    struct str         existing = view_items(view_get(&s->new, "users"));
+    struct json_value  item;
+    struct view        user;
+    struct buf         room  = {0};
+    unsigned long long count = 0;
+    int                code  = EXIT_OK;
+    while (code == EXIT_OK && view_next(&rest, &item) && view_open(&user, item.raw)) {
+        const struct str name = view_text(&user, "name", &room), rival = seek_user(&existing, name);
+        if (rival.n == 0) {
+            code = add_user(m, name, item.raw);
+            count++;
+        } else if (!str_eq(rival, item.raw)) {
+            warn_of_other_user(m, &user);
+        }
+    }
+    buf_fini(&room);
+    if (code == EXIT_OK && count > 0 && !options_flag(m->o, "quiet"))
+        fprintf(stderr, "users carried: %llu\n", count);
+    return code;
+}
+
+int
+move_carry_users(struct move *m)
+{
+    struct states s    = {0};
+    int           code = fetch_states(m, &s);
+    if (code == EXIT_OK)
+        code = add_missing_users(m, &s);
+    free_states(&s);
+    return code;
+}
+
+/* ---- delayed messages ---- */
+
+void
+move_note_delayed(struct move *m, const struct view *message)
+{
+    struct mark id;
+    if (copy_line_find_id(message, COPY_OF_DELAYED, &id))
+        id_set_add(&m->delayed, id);
+}
+
+bool
+move_has_carried(struct move *m, const struct view *message)
+{
+    struct mark id;
+    return m->delayed.ids.n > 0 && copy_line_find_id(message, COPY_DELAYED_ID, &id) &&
+           id_set_has(&m->delayed, id);
+}
+
+typedef int delayed_visitor(void *ctx, const struct view *message);
+
+static int
+visit_delayed(struct hearsay *h, delayed_visitor *visit, void *ctx)
+{
+    struct buf        room = {0};
+    struct view       page, message;
+    struct json_value item;
+    char              next[2 * CLI_ID_BYTES_MAX] = "";
+    int               code;
+    do {
+        code = move_ask(h, "/move/delayed", &(struct hearsay_pair){"from", next}, next[0] != '\0',
+                        &room, &page);
+        if (code != EXIT_OK)
+            break;
+        for (struct str rest = view_items(view_get(&page, "delayed"));
+             code == EXIT_OK && view_next(&rest, &item) && view_open(&message, item.raw);)
+            code = visit(ctx, &message);
+        snprintf(next, sizeof next, "%.*s", STR_ARG(view_raw(&page, "next")));
+    } while (code == EXIT_OK && next[0] != '\0');
+    buf_fini(&room);
+    return code;
+}
+
+static int
+note_waiting(void *move, const struct view *message)
+{
+    move_note_delayed(move, message);
+    return EXIT_OK;
+}
+
+struct delayed_transfer {
+    struct move  *move;
+    struct target out;
+    struct buf    line, sent; /* `sent` is an array of struct mark */
+};
+
+static int
+send_delayed(void *transfer, const struct view *message)
+{
+    struct delayed_transfer *t = transfer;
+    struct mark              id;
+    if (!source_parse_id(view_get(message, "id"), &id.stream, &id.seq) ||
+        !view_get(message, "due") || id_set_has(&t->move->delayed, id))
+        return EXIT_OK;
+    buf_append(&t->sent, (struct str){(const uint8_t *)&id, sizeof id});
+    return target_put(&t->out, t->sent.n / sizeof id, copy_line_write_delayed(&t->line, message));
+}
+
+/* After a failure, only --to knows which messages it has got, so the next attempt asks it. */
+int
+move_carry_delayed(struct move *m)
+{
+    struct delayed_transfer t = {.move = m};
+    target_init(&t.out, NAME, m->to, "delayed message");
+    int code = visit_delayed(m->from, send_delayed, &t);
+    if (code == EXIT_OK)
+        code = target_flush(&t.out);
+    if (code == EXIT_OK && t.out.failed > 0)
+        code = EXIT_ERROR;
+    if (code == EXIT_OK && t.sent.n > 0)
+        buf_append(&m->delayed.ids, buf_str(&t.sent));
+    if (code == EXIT_OK && t.sent.n > 0 && !options_flag(m->o, "quiet"))
+        fprintf(stderr, "delayed messages carried: %llu\n", (unsigned long long)t.out.published);
+    target_fini(&t.out);
+    buf_fini(&t.line);
+    buf_fini(&t.sent);
+    return code;
+}
+
+/* ---- the beginning ---- */
+
+static int
+check_broker(const struct move *m, struct hearsay *h, const char *side)
+{
+    struct buf  room = {0};
+    struct view answer;
+    const char *body;
+    size_t      bytes;
+    const bool  is_monitor = hearsay_get(h, "/cluster", NULL, 0, &body, &bytes) == HEARSAY_OK;
+    int         code       = EXIT_OK;
+    if (is_monitor && view_open(&answer, str_of(body)) && !view_get(&answer, "key_hash_id")) {
+        cli_sayf(m->o, "--move needs release 0.6.0 or later: upgrade the brokers of --%s first\n",
+                 side);
+        code = EXIT_USAGE;
+    }
+    if (code == EXIT_OK)
+        code = move_ask(h, "/rights", NULL, 0, &room, &answer);
+    if (code == EXIT_OK && !str_eq(view_raw(&answer, "admin"), STR("true"))) {
+        cli_sayf(m->o, "--move needs an administrator: give the login of one in --%s-credentials\n",
+                 side);
+        code = EXIT_USAGE;
+    }
+    buf_fini(&room);
+    return code;
+}
+
+int
+move_check_brokers(const struct move *m)
+{
+    const int code = check_broker(m, m->from, "from");
+    return code == EXIT_OK ? check_broker(m, m->to, "to") : code;
+}
+
+static int
+check_logins(const struct move *m, const struct states *s)
+{
+    struct str users = view_items(view_get(&s->old, "users"));
+    if (!view_get(&s->old, "key_secret") && view_next(&users, &(struct json_value){0})) {
+        cli_sayf(m->o, "--from shows the secrets of its users only after a login: give that of an "
+                       "administrator in --from-credentials, or run this with --data\n");
+        return EXIT_USAGE;
+    }
+    if (!str_eq(view_raw(&s->old, "open"), STR("true")) &&
+        str_eq(view_raw(&s->new, "open"), STR("true"))) {
+        cli_sayf(m->o,
+                 "--from requires a login, but anybody could read the copies at --to: give it "
+                 "an administrator and require-login = yes first\n");
+        return EXIT_USAGE;
+    }
+    return EXIT_OK;
+}
+
+/* A cluster with a secret keeps it rather than having none. */
+static int
+carry_key_secret(const struct move *m, const struct view *old)
+{
+    const struct str secret = view_raw(old, "key_secret");
+    return secret.n == 0 || str_eq(secret, STR(NO_SECRET))
+               ? EXIT_OK
+               : move_post(m->to, "/move/key-secret", secret, true);
+}
+
+int
+move_prepare(struct move *m)
+{
+    struct states s    = {0};
+    int           code = fetch_states(m, &s);
+    if (code == EXIT_OK)
+        code = check_logins(m, &s);
+    if (code == EXIT_OK)
+        code = move_create_groups(m, &s.old, &s.new);
+    if (code == EXIT_OK)
+        code = add_missing_users(m, &s);
+    if (code == EXIT_OK)
+        code = carry_key_secret(m, &s.old);
+    /* One that becomes due from now on is in the log, which the caller reads next. */
+    if (code == EXIT_OK)
+        code = visit_delayed(m->to, note_waiting, m);
+    free_states(&s);
+    return code;
+}
+
+void
+move_fini(struct move *m)
+{
+    buf_fini(&m->groups);
+    buf_fini(&m->delayed.ids);
+}
