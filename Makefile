@@ -258,7 +258,7 @@ format:
 	tools/format
 
 -include $(wildcard tools/cover.mk tools/install.mk packaging/packaging.mk bench/bench.mk tests/fuzz/fuzz.mk tests/crash/crash.mk \
-                    tests/bare/bare.mk tests/chaos/chaos.mk tools/check-32.mk tools/arm.mk tests/platforms/platforms.mk sim/whole/whole.mk)
+                    tests/bare/bare.mk tests/chaos/chaos.mk tools/check-32.mk tests/platforms/platforms.mk sim/whole/whole.mk)
 
 clean:
 	rm -rf build

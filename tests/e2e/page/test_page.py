@@ -318,6 +318,8 @@ def test_the_page_is_strict(broker):
     """Broken when the page needs another host, or may run what is in a message."""
     for name in sorted(os.listdir(os.path.join(ROOT, "src", "page"))):
         said = broker.http("GET", f"/page/{name}", headers={"Accept-Encoding": "gzip"})
+        if said.status == 404 and name.endswith(".js") and name != "main.js":
+            continue  # the module is part of the bundle main.js
         text = gzip.decompress(said.body).decode()
         assert not re.search(r"https?://(?!www\.w3\.org/2000/svg)\w", text), name
         assert not re.search(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\b|\son\w+=|\sstyle=", text), name
