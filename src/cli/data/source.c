@@ -383,6 +383,8 @@ source_close(struct source *s)
 int
 source_extend(struct source *s)
 {
+    if (s->is_unordered)
+        reset_cursor(s, s->stream_count); /* return to the messages that were skipped */
     s->state        = SOURCE_LOG;
     s->is_last_page = false;
     return fetch_heads(s, NULL);
