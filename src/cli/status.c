@@ -50,7 +50,7 @@ static const struct command_line usage = {
                 "STREAM, UP: its name, and whether it is available.\n"
                 "LEADER, SERVERS: the NATS server that leads it, and how many servers answer.\n"
                 "MESSAGES, BYTES: how much it holds.\n"
-                "FULL%: its bytes as a percentage of its share of retention-bytes.\n"
+                "PERCENT FULL: its bytes, compared with its share of retention-bytes.\n"
                 "HELD BY, LAGGING: the servers that hold it, and those that lack messages so far.",
     CLI_ROWS(rows),
 };
@@ -264,7 +264,7 @@ static const struct table_column stream_column[] = {
     {.key = "servers", .title = "SERVERS", .right = true},
     {.key = "messages", .title = "MESSAGES", .right = true},
     {.key = "bytes", .title = "BYTES", .right = true},
-    {.key = "percent_full", .title = "FULL%", .right = true},
+    {.key = "percent_full", .title = "PERCENT FULL", .right = true},
     {.key = "held_by", .title = "HELD BY", .texts = true},
     {.key = "lagging", .title = "LAGGING", .texts = true},
 };

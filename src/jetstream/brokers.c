@@ -296,7 +296,9 @@ write_engine_json(struct jetstream *js, struct buf *t)
     if (server_readiness(js->server).kind == READINESS_ENGINE)
         put_text(t, ",\"problem\":", str_of(js->why));
     else if (js_lacks_room(js))
-        put_text(t, ",\"problem\":", str_of(js->server->facts.engine.full));
+        put_text(t, ",\"problem\":",
+                 STR("publishes are refused, because a NATS server or the account is full, or has "
+                     "less room than disk-reserve"));
     put_text(t, ",\"acknowledged\":", str_of(js_monitor_durability(js)));
     put_streams(t, "streams", js->log, js->streams);
     put_streams(t, "state_streams", js->bucket, BUCKET_COUNT);

@@ -61,7 +61,7 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
 /* The read begins at the oldest message that `after` does not cover, so that covers all others. */
 void
 http_message_read_run(struct conn *c, struct mark first, uint64_t last_seq, size_t body_bytes,
- http_message_found *found)
+                      http_message_found *found)
 {
     struct message_read *read  = mem_new(sizeof *read);
     struct vector        after = {0}, upto = {0};
@@ -75,7 +75,7 @@ http_message_read_run(struct conn *c, struct mark first, uint64_t last_seq, size
                                   .has_every_topic = true};
     read->visitor              = (struct range_visitor){.visit = copy_message, .done = on_read};
     read->found                = found;
-    read->body_bytes = body_bytes;
+    read->body_bytes           = body_bytes;
     CHECK(vector_copy(&after, server_visible_vector(conn_server(c))) == ERR_OK);
     if (vector_set(&after, (struct mark){first.stream, first.seq - 1}) == ERR_OK)
         CHECK(vector_set(&upto, (struct mark){first.stream, last_seq}) == ERR_OK);

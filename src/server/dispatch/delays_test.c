@@ -79,6 +79,12 @@ conn_may_publish(UNUSED const struct conn *c, UNUSED struct str topic)
 }
 
 bool
+conn_is_closing(UNUSED const struct conn *c)
+{
+    return false;
+}
+
+bool
 conn_may_read(const struct conn *c, struct str topic)
 {
     return conn_may_publish(c, topic);

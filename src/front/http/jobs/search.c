@@ -14,7 +14,7 @@
 enum {
     PAGE_BYTES = 1 << 20, /* a page with this many bytes of headers and bodies is full */
     PAGE_MS    = 2000,    /* a page reads no further single jobs after this time */
-    RUN_SEQS = 256, /* one read finds the jobs among this many successive messages */
+    RUN_SEQS   = 256,     /* one read finds the jobs among this many successive messages */
 };
 
 enum search_stage {
