@@ -208,7 +208,7 @@ read_copies(struct copy *c, const char *activity)
         progress_share(&c->progress, activity, ++count, c->to.expected);
         if (copy_line_find_id(&m.view, TARGET_COPY_OF, &id))
             count_copy(c, (struct id){id.stream, id.seq}, &m);
-        else
+        if (options_flag(c->o, "move"))
             move_note_delayed(c->move, &m.view);
     }
     progress_clear(&c->progress);
@@ -253,18 +253,23 @@ read_earlier_copies(struct copy *c)
 
 /* ---- copying ---- */
 
-/* A delayed message that has been carried is published in both clusters. */
+/* A delayed message that has been carried is published in both clusters.  The notes of an earlier
+ * move would replace those of this one. */
 static bool
-is_published_twice(struct copy *c, const struct source_message *m)
+is_left_out(struct copy *c, const struct source_message *m)
 {
+    if (options_flag(c->o, "move") && str_starts(view_raw(&m->view, "topic"), STR(MOVE_NOTES)))
+        return true;
     return move_has_carried(c->move, &m->view) && !is_copied(c, (struct id){m->stream, m->seq});
 }
 
 static int
 copy_message(struct copy *c, const struct source_message *m)
 {
-    if (is_copied(c, (struct id){m->stream, m->seq}) || is_published_twice(c, m))
+    if (is_copied(c, (struct id){m->stream, m->seq}) || is_left_out(c, m))
         return EXIT_OK;
+    if (options_flag(c->o, "move"))
+        move_note_delayed(c->move, &m->view);
     if (view_get(&m->view, "key_hash"))
         left_behind_warn_of_keys(c->o, &c->keys);
     return target_put(&c->out, ++c->number,
@@ -279,7 +284,7 @@ copy_all(struct copy *c)
     int                   code, sent = EXIT_OK;
     progress_init(&c->progress, !options_flag(c->o, "quiet"));
     while (sent == EXIT_OK && source_next(&c->from, &m, &code)) {
-        if (source_has(&c->from, m.stream, m.seq) && !is_published_twice(c, &m))
+        if (source_has(&c->from, m.stream, m.seq) && !is_left_out(c, &m))
             add_sum(c, &c->originals, &m);
         sent = copy_message(c, &m);
         progress_share(&c->progress, "copying", ++count, c->from.expected);
@@ -352,14 +357,12 @@ hand_over(struct copy *c)
     return code == EXIT_OK ? move_start_groups(c->move, &c->from) : code;
 }
 
-/* Programs that still used --from may have added users and delayed messages. */
+/* Programs that still used --from may have added users, groups and delayed messages. */
 static int
 end_following(struct copy *c)
 {
-    int code = move_carry_users(c->move);
-    if (code == EXIT_OK)
-        code = move_carry_delayed(c->move);
-    return code == EXIT_OK ? catch_up(c) : code;
+    const int code = move_prepare(c->move);
+    return code == EXIT_OK ? hand_over(c) : code;
 }
 
 /* ---- both brokers ---- */
@@ -407,8 +410,8 @@ compare_sums(const struct copy *c)
                 "hearsay " NAME ": --from has %llu messages, and --to has copies of %llu%s; look "
                 "for refused messages above, and for rules of --to that remove or do not store "
                 "messages\n",
-                (unsigned long long)(a->count + a->expiring),
-                (unsigned long long)(b->count + a->expiring),
+                (unsigned long long)a->count + a->expiring,
+                (unsigned long long)b->count + a->expiring,
                 a->count == b->count ? " with other contents" : "");
         return EXIT_ERROR;
     }
@@ -417,7 +420,7 @@ compare_sums(const struct copy *c)
                 (unsigned long long)c->duplicates);
     if (!options_flag(c->o, "quiet"))
         fprintf(stderr, "%llu copied now; %llu messages are the same at both (digest %016llx)\n",
-                (unsigned long long)c->out.published, (unsigned long long)(a->count + a->expiring),
+                (unsigned long long)c->out.published, (unsigned long long)a->count + a->expiring,
                 (unsigned long long)(a->high ^ a->low));
     return c->out.failed > 0 ? EXIT_ERROR : EXIT_OK;
 }
@@ -466,8 +469,10 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
     }
     int verdict = code == EXIT_OK ? compare_sums(c) : code;
     if (code == EXIT_OK && moves && verdict != EXIT_OK) {
-        cli_sayf(c->o, "the work groups and the delayed messages stay at --from until all messages "
-                       "are copied\n");
+        cli_sayf(c->o,
+                 "the work groups and the delayed messages stay at --from until all messages "
+                 "are copied: raise the limit of --to that refuses a message, such as NATS's "
+                 "max_payload, or remove the message with 'hearsay delete', and move again\n");
         return verdict;
     }
     if (code == EXIT_OK && moves)

@@ -72,7 +72,7 @@ left_behind_name_state(const struct options *o, struct hearsay *from, bool moves
     ask_quietly(&answer, from, "/groups");
     name_items(o, view_get(&answer, "groups"), "group", is_of_hook,
                "hooks stay behind, with their unsent messages. Add them to --to after the copy, or "
-               "they post the copies again");
+               "they post the copies again, but before the publishers move");
     if (!moves) {
         name_items(o, view_get(&answer, "groups"), "group", is_of_workers,
                    "without --move, the work groups stay behind, so a new group repeats their "

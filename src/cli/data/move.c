@@ -1,36 +1,33 @@
 #include "cli/data/move.h"
 
+#include "base/hash.h"
 #include "cli/data/copy_line.h"
 #include "core/types/vector.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define NAME "copy"
 #define NO_SECRET "00000000000000000000000000000000"
 
 /* ---- sets of ids ---- */
 
-static int
-compare_ids(const void *a, const void *b)
+static uint64_t
+hash_id(struct mark id)
 {
-    return mark_compare(*(const struct mark *)a, *(const struct mark *)b);
+    return hash64((struct str){(const uint8_t *)&id, sizeof id});
 }
 
 void
 id_set_add(struct id_set *set, struct mark id)
 {
-    buf_append(&set->ids, (struct str){(const uint8_t *)&id, sizeof id});
+    if (!id_set_has(set, id))
+        map_add(&set->hashes, hash_id(id), set);
 }
 
 bool
-id_set_has(struct id_set *set, struct mark id)
+id_set_has(const struct id_set *set, struct mark id)
 {
-    const size_t count = set->ids.n / sizeof id;
-    if (set->sorted_bytes < set->ids.n)
-        qsort(set->ids.p, count, sizeof id, compare_ids);
-    set->sorted_bytes = set->ids.n;
-    return count > 0 && bsearch(&id, set->ids.p, count, sizeof id, compare_ids);
+    return map_get(&set->hashes, hash_id(id)) != NULL;
 }
 
 /* ---- requests ---- */
@@ -115,22 +112,34 @@ add_user(const struct move *m, struct str name, struct str object)
 }
 
 static void
-warn_of_other_user(const struct move *m, const struct view *user)
+warn_of_user(const struct move *m, const struct view *user, const char *problem)
 {
     struct buf name = {0};
     view_show(view_get(user, "name"), &name);
-    cli_sayf(m->o,
-             "warning: --to has a user '%.*s' with another secret or other rights, and keeps "
-             "that one\n",
-             STR_ARG(buf_str(&name)));
+    cli_sayf(m->o, "warning: the user '%.*s' %s\n", STR_ARG(buf_str(&name)), problem);
     buf_fini(&name);
 }
 
-static int
-add_missing_users(const struct move *m, const struct states *s)
+static void
+name_removed_users(const struct move *m, struct str present)
 {
-    struct str         rest     = view_items(view_get(&s->old, "users"));
+    struct json_value item;
+    struct view       user;
+    struct buf        room = {0};
+    for (struct str rest = buf_str(&m->users);
+         view_next(&rest, &item) && view_open(&user, item.raw);)
+        if (seek_user(&present, view_text(&user, "name", &room)).n == 0)
+            warn_of_user(m, &user, "has been removed from --from, so remove it from --to as well");
+    buf_fini(&room);
+}
+
+/* Changes no user that --to has. */
+static int
+add_missing_users(struct move *m, const struct states *s)
+{
+    const struct str   all      = view_items(view_get(&s->old, "users"));
     struct str         existing = view_items(view_get(&s->new, "users"));
+    struct str         rest = all, earlier = buf_str(&m->users);
     struct json_value  item;
     struct view        user;
     struct buf         room  = {0};
@@ -138,28 +147,23 @@ add_missing_users(const struct move *m, const struct states *s)
     int                code  = EXIT_OK;
     while (code == EXIT_OK && view_next(&rest, &item) && view_open(&user, item.raw)) {
         const struct str name = view_text(&user, "name", &room), rival = seek_user(&existing, name);
-        if (rival.n == 0) {
+        const struct str before = seek_user(&earlier, name);
+        if (rival.n == 0 && before.n == 0) {
             code = add_user(m, name, item.raw);
             count++;
-        } else if (!str_eq(rival, item.raw)) {
-            warn_of_other_user(m, &user);
+        } else if (rival.n > 0 && !str_eq(rival, item.raw) && !str_eq(before, item.raw)) {
+            warn_of_user(m, &user, "has another secret or other rights at --to, and keeps those");
         }
     }
     buf_fini(&room);
-    if (code == EXIT_OK && count > 0 && !options_flag(m->o, "quiet"))
+    if (code != EXIT_OK)
+        return code;
+    if (count > 0 && !options_flag(m->o, "quiet"))
         fprintf(stderr, "users carried: %llu\n", count);
-    return code;
-}
-
-int
-move_carry_users(struct move *m)
-{
-    struct states s    = {0};
-    int           code = fetch_states(m, &s);
-    if (code == EXIT_OK)
-        code = add_missing_users(m, &s);
-    free_states(&s);
-    return code;
+    name_removed_users(m, all);
+    buf_reset(&m->users);
+    buf_append(&m->users, all);
+    return EXIT_OK;
 }
 
 /* ---- delayed messages ---- */
@@ -170,13 +174,15 @@ move_note_delayed(struct move *m, const struct view *message)
     struct mark id;
     if (copy_line_find_id(message, COPY_OF_DELAYED, &id))
         id_set_add(&m->delayed, id);
+    if (copy_line_find_id(message, COPY_DELAYED_ID, &id))
+        id_set_add(&m->delayed, id);
 }
 
 bool
 move_has_carried(struct move *m, const struct view *message)
 {
     struct mark id;
-    return m->delayed.ids.n > 0 && copy_line_find_id(message, COPY_DELAYED_ID, &id) &&
+    return m->delayed.hashes.count > 0 && copy_line_find_id(message, COPY_DELAYED_ID, &id) &&
            id_set_has(&m->delayed, id);
 }
 
@@ -240,8 +246,8 @@ move_carry_delayed(struct move *m)
         code = target_flush(&t.out);
     if (code == EXIT_OK && t.out.failed > 0)
         code = EXIT_ERROR;
-    if (code == EXIT_OK && t.sent.n > 0)
-        buf_append(&m->delayed.ids, buf_str(&t.sent));
+    for (size_t i = 0; code == EXIT_OK && i < t.sent.n / sizeof(struct mark); i++)
+        id_set_add(&m->delayed, ((const struct mark *)(const void *)t.sent.p)[i]);
     if (code == EXIT_OK && t.sent.n > 0 && !options_flag(m->o, "quiet"))
         fprintf(stderr, "delayed messages carried: %llu\n", (unsigned long long)t.out.published);
     target_fini(&t.out);
@@ -337,5 +343,6 @@ void
 move_fini(struct move *m)
 {
     buf_fini(&m->groups);
-    buf_fini(&m->delayed.ids);
+    buf_fini(&m->users);
+    map_fini(&m->delayed.hashes);
 }

@@ -10,29 +10,34 @@
  *     the rest is copied       paused        paused
  *     move_start_groups()      paused        learns which copies are finished, and runs
  *
- * The clusters hold all the state, so an interrupted move can be repeated.  A group that is paused
- * at --from and runs at --to has been handed over, and is left alone.
+ * The clusters hold all the state, so an interrupted move can be repeated.  Until a group has been
+ * handed over, a retained *note* at --to says how the move has found it, since a later run could
+ * not tell its own pause from an operator's.  A group that is paused at --from and runs at --to has
+ * been handed over, and is left alone.
  *
  * A function that returns an int returns an exit code (cli.h), and has printed the reason for a
  * failure.  move.c has the users and the delayed messages, and move_groups.c the groups. */
 #ifndef CLI_DATA_MOVE_H
 #define CLI_DATA_MOVE_H
 
+#include "base/map.h"
 #include "cli/cli.h"
 #include "cli/data/source.h"
 #include "core/groups/groups.h"
 
-/* Sorts itself when it is searched.  A zeroed struct is empty. */
+#define MOVE_NOTES "$hearsay-move/" /* followed by the name of the group */
+
+/* A zeroed struct is empty. */
 struct id_set {
-    struct buf ids; /* an array of struct mark */
-    size_t     sorted_bytes;
+    struct map hashes; /* of the ids */
 };
 
 struct moved_group {
     char     name[GROUP_NAME_BYTES_MAX + 1];
     uint64_t ordered_by, owner;
-    bool     was_paused;  /* at --from, before this command */
-    bool     has_existed; /* at --to, likewise */
+    bool     counts_letters; /* it only tracks the dead letters of another group */
+    bool     was_paused;     /* at --from, before the move */
+    bool     has_existed;    /* at --to, likewise */
     bool     is_handed_over;
 };
 
@@ -42,15 +47,15 @@ struct move {
     struct hearsay       *from, *to;
     struct buf            groups;  /* an array of struct moved_group */
     struct id_set         delayed; /* the ids at --from of the delayed messages that --to has got */
+    struct buf            users;   /* of --from when they were last carried, as items of JSON */
 };
 
 /* Returns EXIT_USAGE if a broker is too old for a move, or a login is no administrator's. */
 int move_check_brokers(const struct move *m);
 /* Carries the users and the secret of `key_hash`, and creates the groups.  Returns EXIT_USAGE if
- * the new cluster does not suit the old one's logins or groups. */
+ * the new cluster does not suit the old one's logins or groups.  A further call carries only what
+ * is new at --from, so it brings back nothing that an operator has removed from --to meanwhile. */
 int move_prepare(struct move *m);
-/* Adds the users that --to lacks.  It changes none that exists. */
-int move_carry_users(struct move *m);
 int move_stop_groups(struct move *m);
 /* `source` has read the messages of --from. */
 int  move_start_groups(struct move *m, const struct source *source);
@@ -58,7 +63,7 @@ void move_fini(struct move *m);
 
 /* Carries the delayed messages that have not been carried yet.  They also stay at --from. */
 int move_carry_delayed(struct move *m);
-/* Call it for each message of --to that is no copy, since it may be a carried one that was due. */
+/* Call it for each message that --to has or gets, since it may be a delayed one that was due. */
 void move_note_delayed(struct move *m, const struct view *message);
 /* Returns true if this message of --from was delayed, and has been carried as such. */
 bool move_has_carried(struct move *m, const struct view *message);
@@ -66,7 +71,7 @@ bool move_has_carried(struct move *m, const struct view *message);
 /* ---- between the two files ---- */
 
 void id_set_add(struct id_set *set, struct mark id);
-bool id_set_has(struct id_set *set, struct mark id);
+bool id_set_has(const struct id_set *set, struct mark id);
 
 /* Sends a GET, and keeps a copy of its answer in `room`, into which *v then points. */
 int move_ask(struct hearsay *h, const char *path, const struct hearsay_pair *param, size_t count,

@@ -21,15 +21,20 @@
 #include <stdlib.h>
 
 enum {
-    PATH_BYTES = GROUP_NAME_BYTES_MAX + 32,
+    PATH_BYTES = GROUP_NAME_BYTES_MAX + 48,
     /* The time in which a grant or a result that is on its way reaches every broker. */
     SETTLE_MS = 1000,
     POLL_MS   = 200,
 };
 
+#define NOTE_PAUSED "was paused at the old cluster"
+#define NOTE_EXISTED "existed here before"
+
+/* NOLINTBEGIN(bugprone-macro-parentheses): `g` is the name of a variable */
 #define GROUPS_EACH(g, move)                                                                       \
     for (struct moved_group *g = (void *)(move)->groups.p;                                         \
          (g) && (uint8_t *)(g) < (move)->groups.p + (move)->groups.n; (g)++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 static int
 call_group(struct hearsay *h, const struct moved_group *g, const char *verb)
@@ -69,13 +74,11 @@ belongs_to_hook(const struct view *state, const struct view *group)
             view_get(&parent, "hook"));
 }
 
-/* A later attempt of the same command has to remember how it found the group at first. */
 static struct moved_group *
-obtain_group(struct move *m, const struct view *old, bool exists)
+obtain_group(struct move *m, const struct view *old)
 {
-    struct moved_group added = {.ordered_by  = view_count(old, "ordered_by"),
-                                .was_paused  = is_paused(old),
-                                .has_existed = exists};
+    struct moved_group added = {.ordered_by     = view_count(old, "ordered_by"),
+                                .counts_letters = view_get(old, "dead_letters_of") != NULL};
     snprintf(added.name, sizeof added.name, "%.*s", STR_ARG(view_raw(old, "group")));
     GROUPS_EACH (g, m)
         if (strcmp(g->name, added.name) == 0)
@@ -83,6 +86,38 @@ obtain_group(struct move *m, const struct view *old, bool exists)
     (void)source_parse_id(view_get(old, "owner"), &added.owner, &(uint64_t){0});
     buf_append(&m->groups, (struct str){(const uint8_t *)&added, sizeof added});
     return (struct moved_group *)(void *)(m->groups.p + m->groups.n) - 1;
+}
+
+/* Corrects how the group was found, if an interrupted move has left a note. */
+static int
+read_note(const struct move *m, struct moved_group *g)
+{
+    struct buf        room = {0};
+    struct view       page, note;
+    struct json_value item;
+    char              path[PATH_BYTES];
+    snprintf(path, sizeof path, "/retained/" MOVE_NOTES "%s", g->name);
+    const int  code = move_ask(m->to, path, NULL, 0, &room, &page);
+    struct str rest = code == EXIT_OK ? view_items(view_get(&page, "messages")) : STR("");
+    if (view_next(&rest, &item) && view_open(&note, item.raw)) {
+        g->was_paused &= str_holds(view_raw(&note, "body"), STR(NOTE_PAUSED));
+        g->has_existed = str_holds(view_raw(&note, "body"), STR(NOTE_EXISTED));
+    }
+    buf_fini(&room);
+    return code;
+}
+
+/* An empty text removes the note. */
+static int
+write_note(const struct move *m, const struct moved_group *g, const char *text)
+{
+    char topic[PATH_BYTES];
+    snprintf(topic, sizeof topic, MOVE_NOTES "%s", g->name);
+    const struct hearsay_publish note = {.topic = topic, .body = text, .body_bytes = strlen(text)};
+    hearsay_set_retain(m->to, 1);
+    const enum hearsay_status status = hearsay_publish(m->to, &note, &(struct hearsay_receipt){0});
+    hearsay_set_retain(m->to, 0);
+    return status == HEARSAY_OK ? EXIT_OK : cli_fail("copy", m->to, status);
 }
 
 static int
@@ -113,7 +148,10 @@ create_group(struct move *m, const struct view *old, const struct view *new_stat
 {
     struct view new;
     const bool          exists = find_group(new_state, view_raw(old, "group"), &new);
-    struct moved_group *g      = obtain_group(m, old, exists);
+    struct moved_group *g      = obtain_group(m, old);
+    char                note[128];
+    if (g->is_handed_over)
+        return EXIT_OK;
     if (exists && (view_get(&new, "hook") || view_count(&new, "ordered_by") != g->ordered_by ||
                    !str_eq(view_raw(old, "topics"), view_raw(&new, "topics")))) {
         cli_sayf(m->o,
@@ -125,7 +163,16 @@ create_group(struct move *m, const struct view *old, const struct view *new_stat
     g->is_handed_over = exists && is_paused(old) && !is_paused(&new);
     if (g->is_handed_over)
         return EXIT_OK;
-    const int code = define_group(m, g, old);
+    g->was_paused  = is_paused(old);
+    g->has_existed = exists;
+    int code       = exists ? read_note(m, g) : EXIT_OK;
+    snprintf(note, sizeof note, "this group is being moved; it %s, and %s",
+             g->was_paused ? NOTE_PAUSED : "ran at the old cluster",
+             g->has_existed ? NOTE_EXISTED : "is new here");
+    if (code == EXIT_OK)
+        code = write_note(m, g, note);
+    if (code == EXIT_OK)
+        code = define_group(m, g, old);
     return code == EXIT_OK ? call_group(m->to, g, "pause") : code;
 }
 
@@ -218,6 +265,9 @@ move_stop_groups(struct move *m)
             code      = call_group(m->from, g, "pause");
             must_wait = true;
         }
+    if (must_wait && !options_flag(m->o, "quiet"))
+        fprintf(stderr, "the work groups are paused until they are handed over; if this command is "
+                        "interrupted, run it again\n");
     while (code == EXIT_OK && must_wait) {
         must_wait = false;
         poll(NULL, 0, SETTLE_MS);
@@ -349,10 +399,12 @@ report_group(const struct move *m, const struct transfer *t)
 {
     const size_t count = t->jobs.n / sizeof(struct new_job) - t->finished_count;
     const char  *name  = t->group->name;
+    if (t->group->counts_letters)
+        return;
     if (!options_flag(m->o, "quiet"))
         fprintf(stderr, "work group %s is paused at --from, and has %zu unfinished job%s at --to\n",
                 name, count, count == 1 ? "" : "s");
-    if (t->group->has_existed && count < t->unfinished.ids.n / sizeof(struct mark))
+    if (t->group->has_existed && count < t->unfinished.hashes.count)
         cli_sayf(m->o,
                  "warning: --to already had the work group %s, which may have skipped or finished "
                  "jobs that are unfinished at --from. If it has skipped them, remove it there, and "
@@ -377,8 +429,11 @@ start_group(const struct move *m, struct moved_group *g, const struct source *so
     if (code == EXIT_OK && !g->was_paused)
         code = call_group(m->to, g, "resume");
     if (code == EXIT_OK)
+        code = write_note(m, g, "");
+    if (code == EXIT_OK)
         report_group(m, &t);
-    buf_fini(&t.unfinished.ids);
+    g->is_handed_over = code == EXIT_OK;
+    map_fini(&t.unfinished.hashes);
     buf_fini(&t.jobs);
     buf_fini(&t.room);
     return code;

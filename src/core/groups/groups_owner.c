@@ -52,17 +52,31 @@ groups_owner(const struct groups *gs, struct str name)
     return g && has_owner(g) ? g->owner.user : 0;
 }
 
+static void
+write_record(const struct group *g, uint64_t generation, uint64_t user, struct buf *headers,
+             struct buf *body)
+{
+    buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx" OWNER_SUFFIX "\n",
+             (unsigned long long)g->id);
+    if (user == 0)
+        return;
+    group_put_number(body, generation);
+    group_put_number(body, user);
+}
+
 void
 groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
                    struct buf *body)
 {
     const struct group *g = groups_by_id(gs, hash64(name));
-    buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx" OWNER_SUFFIX "\n",
-             (unsigned long long)g->id);
-    if (user == 0)
-        return;
-    group_put_number(body, g->generation + g->exists);
-    group_put_number(body, user);
+    write_record(g, g->generation + g->exists, user, headers, body);
+}
+
+void
+group_write_present_owner(const struct group *g, uint64_t user, struct buf *headers,
+                          struct buf *body)
+{
+    write_record(g, g->generation, user, headers, body);
 }
 
 void

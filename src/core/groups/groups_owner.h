@@ -58,6 +58,9 @@ uint64_t groups_owner(const struct groups *gs, struct str name);
  * owner after the record that deletes the group. */
 void groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
                         struct buf *body);
+/* Does the same for an existing group that goes on as it is. */
+void group_write_present_owner(const struct group *g, uint64_t user, struct buf *headers,
+                               struct buf *body);
 /* Sets a group's owner from an owner record, unless the owner of a later generation is known.  It
  * ignores all other records, including the deletion of an owner record.  Call it for each record
  * that groups_on_record() gets. */

@@ -188,6 +188,18 @@ write_owner(struct server *s, struct str group, uint64_t user)
     return e;
 }
 
+static enum err
+import_owner(struct server *s, const struct group *g, uint64_t user)
+{
+    struct buf headers = {0}, body = {0};
+    group_write_present_owner(g, user, &headers, &body);
+    const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
+    const enum err            e    = server_publish_own(s, &args);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
 enum err
 server_import_progress(struct conn *c, const struct group *g, struct str lines, uint64_t owner,
                        uint64_t ref, const char **why)
@@ -195,7 +207,7 @@ server_import_progress(struct conn *c, const struct group *g, struct str lines, 
     struct server *s       = c->server;
     struct buf     headers = {0}, body = {0};
     *why       = group_write_import(g, lines, server_vector(s), entropy_u64() | 1, &headers, &body);
-    enum err e = *why ? ERR_INVALID : owner != 0 ? write_owner(s, group_name(g), owner) : ERR_OK;
+    enum err e = *why ? ERR_INVALID : owner != 0 ? import_owner(s, g, owner) : ERR_OK;
     const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
     if (e == ERR_BUSY)
         server_wait_busy(c);

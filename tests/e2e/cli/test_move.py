@@ -1,11 +1,13 @@
 """hearsay copy --move carries users, work groups and delayed messages; without it, the copy names them."""
 
 import json
+import signal
 from datetime import datetime
 
 import pytest
 
 from support import groups, users
+from support.client import Client
 from support.cluster import Broker, Cluster, hearsay, wait_for
 from support.exports import apart
 from support.jetstream import publish_lines
@@ -54,7 +56,16 @@ def test_exactly_the_unfinished_jobs_run_at_the_new_cluster(cluster: Cluster) ->
     assert sorted(map(int, drain(new))) == [3, *range(70, 100)]
     assert groups.take(old, wait=0) == []
     before, after = groups.show(old), groups.show(new)
-    for key in ("topics", "lease_ms", "retry_ms", "attempts", "in_flight", "per_worker", "alarm_after_ms", "alarm_dead"):
+    for key in (
+        "topics",
+        "lease_ms",
+        "retry_ms",
+        "attempts",
+        "in_flight",
+        "per_worker",
+        "alarm_after_ms",
+        "alarm_dead",
+    ):
         assert after[key] == before[key], key
 
     assert new.cli("groups", "retry", "g").returncode == 0
@@ -111,6 +122,58 @@ def test_a_paused_group_stays_paused(cluster: Cluster) -> None:
     assert drain(new) == ["job"]
 
 
+def test_a_move_that_was_interrupted_starts_the_group_that_it_has_paused(cluster: Cluster) -> None:
+    # Broken if the second run takes the first one's pause for an operator's, so that no job runs in either cluster.
+    old, new = apart(cluster), apart(cluster)
+    groups.make(old)
+    publish_lines(old, [{"topic": "t/0", "body": body} for body in ("running", "waiting")])
+    running = groups.take(old)
+    copier = Client("copy", "--from", old.url(), "--to", new.url(), "--move")
+    try:
+        copier.wait_err("waiting for the running jobs of g: 1")
+    finally:
+        copier.kill()
+    groups.done(old, *running)
+    assert "warning" not in copy(old, new, "--move")
+    assert drain(new) == ["waiting"]
+
+
+def test_the_end_of_following_carries_only_what_is_new(cluster: Cluster, tmp_path) -> None:
+    # Broken if a late group is stranded, or if a user that was removed from the new cluster comes back.
+    old, new = apart(cluster), apart(cluster)
+    for name in ("admin", "reader", "writer"):
+        users.add(old, name, hash=users.digest(users.SECRET[name]), role="admin")
+    login = write_login(tmp_path, "admin", users.SECRET["admin"])
+    copier = Client("copy", "--from", old.url(), "--from-credentials", login, "--to", new.url(), "--move", "--follow")
+    try:
+        copier.wait_err("copying new messages")
+        assert [users.change(b, name, "DELETE").status for b, name in ((new, "reader"), (old, "writer"))] == [200, 200]
+        users.add(old, "late", hash=users.digest("late"))
+        groups.make(old)
+        publish_lines(old, [{"topic": "t/0", "body": body} for body in ("finished", "waiting")])
+        groups.done(old, *groups.take(old))
+    finally:
+        code = copier.kill(signal.SIGINT)
+    assert code == 0, copier.err
+    assert "the user 'writer' has been removed from --from" in copier.err
+    assert [user["name"] for user in new.http("GET", "/users").json()["users"]] == ["admin", "late", "writer"]
+    assert drain(new) == ["waiting"]
+
+
+def test_a_group_keeps_its_creator(cluster: Cluster, tmp_path) -> None:
+    # Broken if protect-groups locks a user out of the group that the user has created.
+    old, new = (apart(cluster, args=["--protect-groups", "yes"]) for _ in range(2))
+    users.add(old, "admin", hash=users.digest(users.SECRET["admin"]), role="admin")
+    for name in ("reader", "writer"):
+        users.add(old, name, hash=users.digest(users.SECRET[name]), publish=["#"], subscribe=["#"])
+    assert old.http("POST", "/groups/g?topic=t/%23", "", users.basic("writer")).status == 200
+    copy(old, new, "--move", "--from-credentials", write_login(tmp_path, "admin", users.SECRET["admin"]))
+    rewinds = [
+        new.http("POST", "/groups/g/rewind?start=latest", "", users.basic(name)) for name in ("reader", "writer")
+    ]
+    assert [answer.status for answer in rewinds] == [403, 200]
+
+
 def test_a_delayed_message_is_published_once_at_its_time(cluster: Cluster) -> None:
     # Broken if a second run carries it again, or copies the message that the old cluster has published meanwhile.
     old, new = apart(cluster), apart(cluster)
@@ -160,7 +223,7 @@ def test_users_keep_their_secrets_and_rights(cluster: Cluster, tmp_path) -> None
     assert "only after a login" in copy(old, new, "--move", code=2)
     said = copy(old, new, "--move", "--from-credentials", write_login(tmp_path, "admin", "the old secret"))
     assert "users carried: 1" in said
-    assert "--to has a user 'admin' with another secret" in said
+    assert "the user 'admin' has another secret" in said
     assert [new.http("POST", f"/topics/{t}/x", b"", users.basic("writer")).status for t in "ab"] == [201, 403]
     assert new.http("GET", "/users", headers=users.as_admin("the old secret")).status == 401
 

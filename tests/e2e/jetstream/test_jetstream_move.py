@@ -11,8 +11,9 @@ import pytest
 
 from support import users
 from support.client import Client
-from support.cluster import ROOT, Broker, Cluster, cluster_key, free_ports, pause, wait_for
-from support.jetstream import Worker, needs_nats, serve
+from support.cluster import ROOT, Broker, Cluster, cluster_key, free_ports, hearsay, pause, wait_for
+from support.exports import apart
+from support.jetstream import Worker, broker_of, needs_nats, publish_lines, serve
 
 pytestmark = [pytest.mark.long, pytest.mark.loopback_only, needs_nats]
 ADMIN, APP = users.basic("admin"), users.basic("all")
@@ -129,3 +130,15 @@ def test_every_acknowledged_job_runs_once(cluster: Cluster, source: str, destina
     page = new[1].http("GET", "/topics/jobs/1?cursor=earliest&limit=1000&covered=1", headers=APP).json()
     copy, repeat = (m["key_hash"] for m in page["messages"] if m["body"] == "1")
     assert copy == repeat
+
+
+def test_repeated_moves_publish_each_delayed_message_once(cluster: Cluster) -> None:
+    # Broken if a run overlooks the messages that become due at the new cluster while it reads that cluster.
+    old, new = apart(cluster), broker_of(cluster, *serve(cluster).options(streams=4))
+    count = 3000
+    publish_lines(old, [{"topic": f"t/{i % 8}", "body": str(i), "delay": f"{3000 + 3 * i}ms"} for i in range(count)])
+    while old.http("GET", "/delayed/%23").json()["delayed"]:
+        done = hearsay("copy", "--from", old.url(), "--to", new.url(), "--move", timeout=60)
+        assert done.returncode == 0, done.stderr
+    wait_for(lambda: not new.http("GET", "/delayed/%23").json()["delayed"], 30, "the last delayed message")
+    assert sorted(int(m["body"]) for m in new.read_all()) == list(range(count))
