@@ -127,9 +127,13 @@ def test_every_acknowledged_job_runs_once(cluster: Cluster, source: str, destina
         return
     assert "warning" not in copier.err
     new[1].publish("jobs/1", "1", headers={**APP, "Idempotency-Key": "job-1"})
-    page = new[1].http("GET", "/topics/jobs/1?cursor=earliest&limit=1000&covered=1", headers=APP).json()
-    copy, repeat = (m["key_hash"] for m in page["messages"] if m["body"] == "1")
-    assert copy == repeat
+
+    def list_hashes() -> list[str]:
+        page = new[1].http("GET", "/topics/jobs/1?cursor=earliest&limit=1000", headers=APP).json()
+        return [m["key_hash"] for m in page["messages"] if m["body"] == "1"]
+
+    wait_for(lambda: len(list_hashes()) == 2, 20, "the copy and the repeat")
+    assert len(set(list_hashes())) == 1
 
 
 def test_repeated_moves_publish_each_delayed_message_once(cluster: Cluster) -> None:
