@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "core/broker_part.h"
+#include "core/types/vector.h"
 
 static uint64_t
 hash_mark(struct mark m)
@@ -13,17 +14,25 @@ void
 supplied_release(struct supplied *s)
 {
     map_fini(&s->position);
+    vector_fini(&s->heads);
 }
 
 void
 supplied_on_stored(struct supplied *s, const struct batch *batch)
 {
     uintptr_t position = (uintptr_t)(SUPPLIED_BEFORE + ++s->count);
+    (void)!vector_raise(&s->heads, (struct mark){batch->stream, batch->first + batch->count - 1});
     for (uint32_t i = 0; i < batch->count && s->position.count < SUPPLIED_MAX; i++) {
         uint64_t key = hash_mark((struct mark){batch->stream, batch->first + i});
         if (!map_get(&s->position, key))
             map_add(&s->position, key, (void *)position);
     }
+}
+
+bool
+broker_has_supplied_from(const struct broker *b, struct mark m)
+{
+    return vector_has(&b->supplied.heads, m);
 }
 
 uint64_t

@@ -18,14 +18,18 @@ enum { SUPPLIED_MAX = 1 << 18 };
 
 /* A zeroed struct is the initial state. */
 struct supplied {
-    struct map position; /* by the hash of the mark */
-    uint64_t   count;
+    struct map    position; /* by the hash of the mark */
+    uint64_t      count;
+    struct vector heads; /* the last supplied message of each stream */
 };
 
 struct broker;
 
 /* Returns the position of a retained message, SUPPLIED_BEFORE or SUPPLIED_PENDING. */
 uint64_t broker_supplied_position(const struct broker *b, const struct entry *e);
+
+/* Returns true if a message of this stream has been supplied, and is not before `m`. */
+bool broker_has_supplied_from(const struct broker *b, struct mark m);
 
 /* ---- for core ---- */
 

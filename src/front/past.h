@@ -14,6 +14,8 @@ struct past_view server_past(const struct server *s);
 int64_t server_published_by(const struct server *s, const struct entry *e);
 /* See broker_supplied_position(). */
 uint64_t server_supplied_position(const struct server *s, const struct entry *e);
+/* See broker_has_supplied_from(). */
+bool server_has_supplied_from(const struct server *s, struct mark m);
 /* Returns the vector that `latest` stands for: the further of the visible heads and those that
  * linked peers have announced.  It is valid until the next call of the server. */
 const struct vector *server_latest_vector(const struct server *s);

@@ -32,6 +32,12 @@ server_supplied_position(const struct server *s, const struct entry *e)
     return server_broker(s) ? broker_supplied_position(server_broker(s), e) : SUPPLIED_BEFORE;
 }
 
+bool
+server_has_supplied_from(const struct server *s, struct mark m)
+{
+    return server_broker(s) && broker_has_supplied_from(server_broker(s), m);
+}
+
 const struct vector *
 server_latest_vector(const struct server *s)
 {

@@ -170,7 +170,8 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     if (sqlite3_changes(s->db) == 0) /* after a repair, the winner may lie later in the log */
         return old.lsn < lsn ? record_ruling(s, i, lsn, RULING_OUTRANKED) : ERR_OK;
     s->standing += (m->body.n > 0 ? 1 : 0) - (old.body.n > 0 ? UINT64_C(1) : 0);
-    s->supplied_count += lsn == 0 && !is_known && (m->body.n > 0 || old.body.n > 0);
+    /* A clearing counts even without a value here, which a session may have from another broker. */
+    s->supplied_count += lsn == 0 && !is_known;
     return ERR_OK;
 }
 

@@ -504,3 +504,27 @@ SCENARIO(a_session_that_leaves_a_returning_broker_gets_the_supplied_values)
     for (int i = 0; i < 40; i++)
         expect_that(strstr(payloads(cache[i]), "value") != NULL);
 }
+
+/* B has never had the value, so its clearing changes nothing there.  But a session that arrives
+ * from A may still have that value. */
+SCENARIO(a_session_that_moves_to_a_returning_broker_gets_a_supplied_clearing)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(2);
+    struct actor *cache = connects(A, "client=cache expiry=4294967295");
+    subscribes(cache, "filter=t qos=1");
+    stop_broker(B);
+    expect_http(201, A, "POST /topics/t\nHearsay-Retain: 1", "value");
+    accepts(cache, "payload=value");
+    disconnects(cache);
+    expect_http(201, A, "POST /topics/t\nHearsay-Retain: 1", "");
+    expect_http(201, A, "POST /topics/other", "z");
+    world_leap(3 * DAY_MS);
+    expect_within(600000, (world_run_for(1000), is_text(stored(A, "other"), "")));
+
+    start_broker(B);
+    await_cluster();
+    reconnects(cache, B, "present=1");
+    accepts(cache, "topic=t payload=");
+}

@@ -238,9 +238,9 @@ mqtt_retained_on_arrival(struct mqtt_session *s)
     const struct vector *heads   = server_visible_vector(s->server);
     bool                 has_gap = false;
     for (uint32_t i = 0; i < heads->count && !has_gap; i++) {
-        uint64_t stream = heads->at[i].stream;
-        has_gap =
-            server_has_removed(s->server, (struct mark){stream, vector_seq(&s->seen, stream) + 1});
+        const uint64_t    stream = heads->at[i].stream;
+        const struct mark next   = {stream, vector_seq(&s->seen, stream) + 1};
+        has_gap = server_has_removed(s->server, next) || server_has_supplied_from(s->server, next);
     }
     if (has_gap && s->retained) /* the current pass may have left some of them behind */
         s->retained->last_supplied = SUPPLIED_BEFORE;
