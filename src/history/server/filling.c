@@ -244,7 +244,7 @@ on_answered(struct statistics_job *job, struct server *s)
     free_received(s->statistician->filling, r);
 }
 
-/* A broker cannot vouch for its rows while it is still fetching the readings that it has missed. */
+/* Returns true while the broker is fetching missed readings, since its rows may still lack them. */
 static bool
 is_finding_outdated_rows(const struct server *s)
 {

@@ -9,9 +9,8 @@
  *     an import                       the same, but one that replaces the whole hour leaves no mark
  *     an undo, or a deletion          the row goes, and the mark asks for its remainder
  *
- * A broker that has missed messages does not know which rows they have changed.  So the broker is
- * *unsure* of every row that those messages may concern, until it has compared its rows with those
- * of the peers.
+ * A broker that has missed messages does not know which rows they have changed.  Each row that they
+ * may have changed counts as *unsure*, until the broker has compared that row with its peers' rows.
  *
  * A peer *vouches* for an hour that it has neither marked nor is unsure of.  A mark ends after a
  * pass (pages.h) from such a peer, or with a deletion or an import of the whole hour.  If two
