@@ -34,15 +34,13 @@ describe_message(struct log *l, struct message *m)
 
 static void ask_replica(struct log *l);
 
-/* A new leader may lack the newest message for a moment, but not in two series. */
-static bool
-shows_difference(struct log *l)
+bool
+replicas_judge_sample(struct replica_check *check, uint64_t head)
 {
-    struct replica_check *check = &l->replica_check;
-    const uint64_t        seq   = check->replica.seq;
+    const uint64_t seq = check->replica.seq;
     if (seq == check->leader.seq)
         return check->replica.hash != check->leader.hash;
-    if (seq <= l->head)
+    if (seq <= head)
         return false;
     check->surplus_seq = seq;
     return seq == check->earlier_surplus_seq;
@@ -52,7 +50,7 @@ static void
 end_sample(struct log *l)
 {
     struct replica_check *check = &l->replica_check;
-    if (shows_difference(l)) {
+    if (replicas_judge_sample(check, l->head)) {
         if (!replicas_differ(l))
             tracef(TRACE_ERROR, "jetstream: the replicas of stream %s " REPLICAS_ADVICE, l->name);
         check->series_owed  = SERIES_TO_HEAL;

@@ -42,6 +42,9 @@ struct replica_check {
 /* Begins a series if one is due. */
 void replicas_tick(struct log *l);
 bool replicas_differ(const struct log *l);
+/* Returns true if the last sample shows a difference.  `head` is the leader's newest number.  A new
+ * leader may lack the newest message for a moment, so that counts only in a second series. */
+bool replicas_judge_sample(struct replica_check *check, uint64_t head);
 
 #define REPLICAS_ADVICE                                                                            \
     "hold different messages under the same numbers, so readers may have missed or repeated "      \
