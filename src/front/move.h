@@ -19,8 +19,10 @@ struct hash128 server_key_secret(const struct server *s);
 MUST_USE bool server_adopt_key_secret(struct server *s, struct hash128 secret);
 
 /* Gets each delayed message that still waits and would be published, and then NULL.  With that last
- * call, `due.ms` is 0 if the read has failed.  `e` is borrowed. */
-typedef void delayed_exported(struct conn *c, const struct entry *e, struct wall due);
+ * call, `due.ms` is 0 if the read has failed.  `e` is borrowed.  So is `sender`, which is a
+ * user's name, the sender of a token (users.h), or empty for anybody else. */
+typedef void delayed_exported(struct conn *c, const struct entry *e, struct wall due,
+                              struct str sender);
 /* Reads the headers and bodies of these results of server_next_delayed().  The callback never runs
  * inside this call, or after the connection has closed.  Returns false while another export runs.
  */

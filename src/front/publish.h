@@ -70,6 +70,9 @@ struct publish_args {
     /* For a will, the hash of its MQTT client id, or else 0.  The messages of that client's next
      * connection follow the will, even if they are live. */
     uint64_t will_of;
+    /* For a delayed message that an administrator has copied from another cluster, its sender there
+     * (move.h), or else empty. */
+    struct str delayed_by;
     /* A short publish follows at once, and is to be stored in the same batch.  The server accepts
      * this one only if it has room for both.  The engine `jetstream` has no batches, and ignores
      * this. */

@@ -58,6 +58,9 @@ enum user_status {
  * name, so it is missing unless that user has been added.  A token's user is always ordinary. */
 enum user_status server_user_status(const struct server *s, struct str name);
 
+/* Returns the id of the user with this name, or 0 if the user is missing. */
+uint64_t server_user_id(const struct server *s, struct str name);
+
 /* Returns the name of the user with this id, which comes from access_user_id()
  * (server/access/access.h).  The name is borrowed until the users change.  Returns an empty string
  * if the user is missing, which proves a removal only if server_knows_users() is true.  Clients

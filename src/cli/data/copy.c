@@ -8,8 +8,10 @@
  *   1. Read the new cluster, and set a bit for each message of the old log that has a copy.
  *   2. Read the old cluster, and publish each message whose bit is not set.
  *   3. Read the new copies back, and compare their count and checksum with the originals'.
- *   4. With --move, hand the groups and the delayed messages over (move.h).
- *   5. With --follow, keep copying new messages until a signal arrives. */
+ *   4. With --move, hand the groups over (move.h).
+ *   5. With --follow, keep copying new messages until a signal arrives.
+ *   6. With --move, carry the delayed messages.  Until then, a publisher can still cancel one at
+ *      the old cluster. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/instant.h"
@@ -65,9 +67,10 @@ static const struct command_line usage = {
         "retries when a broker fails. Clients can then move over while both clusters\n"
         "run.\n\n"
         "With --move, it also carries the users with their secrets, the work groups with\n"
-        "their unfinished jobs, and the delayed messages. After the messages are copied,\n"
-        "it pauses the old groups, waits for their running jobs, and starts the new\n"
-        "groups. It needs an administrator at both brokers.\n\n"
+        "their unfinished jobs, the delayed messages, and each topic's last message.\n"
+        "After the messages are copied, it pauses the old groups, waits for their\n"
+        "running jobs, and starts the new groups. It needs an administrator at both\n"
+        "brokers.\n\n"
         "The statistics stay behind, and the command says how to move them.\n\n"
         "Copies get new ids and times. Their meta has the old ones, under the keys\n" TARGET_COPY_OF
         " and " COPY_TIME ".",
@@ -175,6 +178,13 @@ is_copied(struct copy *c, struct id id)
     return c->outside_ids && bsearch(&id, c->outside_ids, c->outside_count, sizeof id, compare_ids);
 }
 
+/* A dead letter and a retried job have the `meta` of the copy from which they stem. */
+static bool
+is_made_by_group(struct str topic)
+{
+    return str_starts(topic, STR("$dead/")) || str_starts(topic, STR("$again/"));
+}
+
 /* Records that `m`, read from the new cluster, is a copy of the message `id`. */
 static void
 count_copy(struct copy *c, struct id id, const struct source_message *m)
@@ -188,7 +198,7 @@ count_copy(struct copy *c, struct id id, const struct source_message *m)
     if (!byte)
         add_outside_id(c, id);
     else if (*byte & bit)
-        c->duplicates++;
+        c->duplicates += !is_made_by_group(view_raw(&m->view, "topic"));
     else {
         *byte = (uint8_t)(*byte | bit);
         add_sum(c, &c->copies, m);
@@ -312,23 +322,6 @@ copy_next_page(struct copy *c)
     return code;
 }
 
-/* Copies new messages until a signal arrives. */
-static int
-copy_new(struct copy *c)
-{
-    uint64_t before = c->out.published;
-    int      code   = EXIT_OK;
-    stop_catch();
-    if (!options_flag(c->o, "quiet"))
-        fprintf(stderr, "copying new messages, until Ctrl-C\n");
-    while (code == EXIT_OK && stop_signal() == 0)
-        code = copy_next_page(c);
-    if (!options_flag(c->o, "quiet"))
-        fprintf(stderr, "%llu new messages copied\n",
-                (unsigned long long)(c->out.published - before));
-    return code;
-}
-
 /* Copies the messages that the old cluster has by now, although more may keep coming. */
 static int
 catch_up(struct copy *c)
@@ -345,11 +338,9 @@ catch_up(struct copy *c)
 
 /* Every job that is finished at --from has to have its copy before the new group hears of it. */
 static int
-hand_over(struct copy *c)
+hand_over_groups(struct copy *c)
 {
     int code = move_stop_groups(c->move);
-    if (code == EXIT_OK)
-        code = move_carry_delayed(c->move);
     if (code == EXIT_OK)
         code = catch_up(c);
     if (code == EXIT_OK && c->out.failed > 0)
@@ -357,12 +348,48 @@ hand_over(struct copy *c)
     return code == EXIT_OK ? move_start_groups(c->move, &c->from) : code;
 }
 
-/* Programs that still used --from may have added users, groups and delayed messages. */
+/* Programs that still use --from may have added users and groups. */
 static int
-end_following(struct copy *c)
+move_additions(struct copy *c)
 {
     const int code = move_prepare(c->move);
-    return code == EXIT_OK ? hand_over(c) : code;
+    return code == EXIT_OK ? hand_over_groups(c) : code;
+}
+
+/* Copies new messages until a signal arrives.  A new group at --from is handed over soon, because
+ * workers that have moved may create it at --to as well, and would then run the same jobs. */
+static int
+copy_new(struct copy *c)
+{
+    enum { LOOK_MS = 2000 };
+    uint64_t    before  = c->out.published;
+    struct mono look_at = mono_after(mono_now(), LOOK_MS);
+    int         code    = EXIT_OK;
+    stop_catch();
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "copying new messages, until Ctrl-C\n");
+    while (code == EXIT_OK && stop_signal() == 0) {
+        code = copy_next_page(c);
+        if (code != EXIT_OK || !options_flag(c->o, "move") || !mono_reached(mono_now(), look_at))
+            continue;
+        if (move_finds_new_group(c->move))
+            code = move_additions(c);
+        look_at = mono_after(mono_now(), LOOK_MS);
+    }
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "%llu new messages copied\n",
+                (unsigned long long)(c->out.published - before));
+    return code;
+}
+
+/* A delayed message that becomes due while the others are carried is in the log afterwards. */
+static int
+end_move(struct copy *c)
+{
+    int code = options_flag(c->o, "follow") ? move_additions(c) : EXIT_OK;
+    if (code == EXIT_OK)
+        code = move_carry_delayed(c->move);
+    return code == EXIT_OK ? catch_up(c) : code;
 }
 
 /* ---- both brokers ---- */
@@ -438,6 +465,7 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
     if (moves) { /* the first job may die, or be retried, while the copy runs */
         source_add_filter(&c->from, "$dead/#");
         source_add_filter(&c->from, "$again/#");
+        source_add_last(&c->from);
     }
     for (unsigned i = 0; i < c->from.filter_count; i++)
         same.text[same.count++] = c->from.filter[i];
@@ -449,7 +477,11 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
                         "has all messages\n");
         return EXIT_USAGE;
     }
-    if (code == EXIT_OK && moves && (code = move_prepare(c->move)) == EXIT_USAGE)
+    if (code == EXIT_OK && moves)
+        code = move_check_direction(c->move, &c->to);
+    if (code == EXIT_OK && moves)
+        code = move_prepare(c->move);
+    if (code == EXIT_USAGE && moves)
         return code;
     c->has_begun = code == EXIT_OK;
     if (code == EXIT_OK)
@@ -476,11 +508,11 @@ run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
         return verdict;
     }
     if (code == EXIT_OK && moves)
-        code = hand_over(c);
+        code = hand_over_groups(c);
     if (code == EXIT_OK && follows)
         code = copy_new(c);
-    if (code == EXIT_OK && moves && follows)
-        code = end_following(c);
+    if (code == EXIT_OK && moves)
+        code = end_move(c);
     c->is_interrupted = code != EXIT_OK;
     return code != EXIT_OK ? code : c->out.failed > 0 ? EXIT_ERROR : verdict;
 }

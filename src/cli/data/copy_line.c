@@ -186,6 +186,8 @@ copy_line_write_delayed(struct buf *line, const struct view *message)
     append_member(line, STR(COPY_OF_DELAYED), view_get(message, "id"));
     buf_append(line, STR("}"));
     append_member(line, STR("at"), view_get(message, "due"));
+    if (view_get(message, "delayed_by"))
+        append_member(line, STR("copied_delayed_by"), view_get(message, "delayed_by"));
     buf_append(line, STR("}"));
     return buf_str(line);
 }

@@ -45,6 +45,12 @@ is_of_workers(const struct view *group)
     return !is_of_hook(group) && !view_get(group, "dead_letters_of");
 }
 
+static bool
+has_left_log(const struct view *topic)
+{
+    return view_count(topic, "messages") == 0 && view_count(topic, "newest_lsn") > 0;
+}
+
 /* Warns with `text` and the first names, if the list has items that `is_wanted` accepts. */
 static void
 name_items(const struct options *o, const struct json_value *list, const char *name_key,
@@ -80,6 +86,10 @@ left_behind_name_state(const struct options *o, struct hearsay *from, bool moves
         ask_quietly(&answer, from, "/delayed/#");
         name_items(o, view_get(&answer, "delayed"), "topic", is_any,
                    "without --move, the delayed messages stay behind, for these topics");
+        ask_quietly(&answer, from, "/topics");
+        name_items(o, view_get(&answer, "topics"), "topic", has_left_log,
+                   "without --move, a topic's last message stays behind if retention has passed it "
+                   "and it is not retained. These topics are that quiet");
     }
     if (!moves && is_admin(from)) {
         ask_quietly(&answer, from, "/users");

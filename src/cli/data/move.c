@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "cli/data/copy_line.h"
+#include "core/types/types_text.h"
 #include "core/types/vector.h"
 
 #include <stdio.h>
@@ -57,6 +58,16 @@ move_post(struct hearsay *h, const char *path, struct str body, bool is_text)
     const char                  *answer;
     size_t                       bytes;
     const enum hearsay_status    status = hearsay_send(h, &r, &answer, &bytes);
+    return status == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, h, status);
+}
+
+int
+move_retain(struct hearsay *h, const char *topic, struct str body)
+{
+    const struct hearsay_publish message = {.topic = topic, .body = body.p, .body_bytes = body.n};
+    hearsay_set_retain(h, 1);
+    const enum hearsay_status status = hearsay_publish(h, &message, &(struct hearsay_receipt){0});
+    hearsay_set_retain(h, 0);
     return status == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, h, status);
 }
 
@@ -148,12 +159,16 @@ add_missing_users(struct move *m, const struct states *s)
     while (code == EXIT_OK && view_next(&rest, &item) && view_open(&user, item.raw)) {
         const struct str name = view_text(&user, "name", &room), rival = seek_user(&existing, name);
         const struct str before = seek_user(&earlier, name);
-        if (rival.n == 0 && before.n == 0) {
+        if (rival.n == 0 && !move_record_has(&m->record, MOVED_USER, name)) {
             code = add_user(m, name, item.raw);
             count++;
+        } else if (rival.n == 0 && before.n == 0) {
+            warn_of_user(m, &user, "has been removed from --to since it was carried, and stays so");
         } else if (rival.n > 0 && !str_eq(rival, item.raw) && !str_eq(before, item.raw)) {
             warn_of_user(m, &user, "has another secret or other rights at --to, and keeps those");
         }
+        if (code == EXIT_OK)
+            move_record_add(&m->record, MOVED_USER, name);
     }
     buf_fini(&room);
     if (code != EXIT_OK)
@@ -163,7 +178,7 @@ add_missing_users(struct move *m, const struct states *s)
     name_removed_users(m, all);
     buf_reset(&m->users);
     buf_append(&m->users, all);
-    return EXIT_OK;
+    return move_record_save(&m->record, m->to);
 }
 
 /* ---- delayed messages ---- */
@@ -178,12 +193,22 @@ move_note_delayed(struct move *m, const struct view *message)
         id_set_add(&m->delayed, id);
 }
 
+/* The record also has the messages that were cancelled at --to, but it is saved only after all of
+ * them are sent. */
+static bool
+is_carried(const struct move *m, struct mark id)
+{
+    char text[MARK_TEXT_BYTES];
+    mark_text(id, text);
+    return id_set_has(&m->delayed, id) || move_record_has(&m->record, MOVED_DELAYED, str_of(text));
+}
+
 bool
 move_has_carried(struct move *m, const struct view *message)
 {
     struct mark id;
-    return m->delayed.hashes.count > 0 && copy_line_find_id(message, COPY_DELAYED_ID, &id) &&
-           id_set_has(&m->delayed, id);
+    return m->delayed.hashes.count + m->record.hashes.count > 0 &&
+           copy_line_find_id(message, COPY_DELAYED_ID, &id) && is_carried(m, id);
 }
 
 typedef int delayed_visitor(void *ctx, const struct view *message);
@@ -220,7 +245,8 @@ note_waiting(void *move, const struct view *message)
 struct delayed_transfer {
     struct move  *move;
     struct target out;
-    struct buf    line, sent; /* `sent` is an array of struct mark */
+    struct buf    line, ids; /* `ids` has a line for each message that waits at --from */
+    uint64_t      sent_count;
 };
 
 static int
@@ -228,11 +254,12 @@ send_delayed(void *transfer, const struct view *message)
 {
     struct delayed_transfer *t = transfer;
     struct mark              id;
-    if (!source_parse_id(view_get(message, "id"), &id.stream, &id.seq) ||
-        !view_get(message, "due") || id_set_has(&t->move->delayed, id))
+    if (!source_parse_id(view_get(message, "id"), &id.stream, &id.seq) || !view_get(message, "due"))
         return EXIT_OK;
-    buf_append(&t->sent, (struct str){(const uint8_t *)&id, sizeof id});
-    return target_put(&t->out, t->sent.n / sizeof id, copy_line_write_delayed(&t->line, message));
+    buf_sayf(&t->ids, "%.*s\n", STR_ARG(view_raw(message, "id")));
+    if (is_carried(t->move, id))
+        return EXIT_OK;
+    return target_put(&t->out, ++t->sent_count, copy_line_write_delayed(&t->line, message));
 }
 
 /* After a failure, only --to knows which messages it has got, so the next attempt asks it. */
@@ -246,13 +273,15 @@ move_carry_delayed(struct move *m)
         code = target_flush(&t.out);
     if (code == EXIT_OK && t.out.failed > 0)
         code = EXIT_ERROR;
-    for (size_t i = 0; code == EXIT_OK && i < t.sent.n / sizeof(struct mark); i++)
-        id_set_add(&m->delayed, ((const struct mark *)(const void *)t.sent.p)[i]);
-    if (code == EXIT_OK && t.sent.n > 0 && !options_flag(m->o, "quiet"))
+    for (struct str rest = buf_str(&t.ids); code == EXIT_OK && rest.n > 0;)
+        move_record_add(&m->record, MOVED_DELAYED, str_take_until(&rest, '\n'));
+    if (code == EXIT_OK)
+        code = move_record_save(&m->record, m->to);
+    if (code == EXIT_OK && t.sent_count > 0 && !options_flag(m->o, "quiet"))
         fprintf(stderr, "delayed messages carried: %llu\n", (unsigned long long)t.out.published);
     target_fini(&t.out);
     buf_fini(&t.line);
-    buf_fini(&t.sent);
+    buf_fini(&t.ids);
     return code;
 }
 
@@ -288,6 +317,24 @@ move_check_brokers(const struct move *m)
 {
     const int code = check_broker(m, m->from, "from");
     return code == EXIT_OK ? check_broker(m, m->to, "to") : code;
+}
+
+int
+move_check_direction(const struct move *m, const struct source *to)
+{
+    struct move_record record = {0};
+    char               id[MARK_TEXT_BYTES];
+    int                code = move_record_load(&record, m->from);
+    for (size_t i = 0; code == EXIT_OK && i < to->stream_count; i++) {
+        mark_text((struct mark){.stream = to->stream[i].id}, id);
+        if (move_record_has(&record, MOVED_STREAM, str_of(id))) {
+            cli_sayf(m->o, "--from has been moved from --to, which would get its own messages and "
+                           "jobs a second time: move into an empty cluster\n");
+            code = EXIT_USAGE;
+        }
+    }
+    move_record_fini(&record);
+    return code;
 }
 
 static int
@@ -327,6 +374,8 @@ move_prepare(struct move *m)
     if (code == EXIT_OK)
         code = check_logins(m, &s);
     if (code == EXIT_OK)
+        code = move_record_load(&m->record, m->to);
+    if (code == EXIT_OK)
         code = move_create_groups(m, &s.old, &s.new);
     if (code == EXIT_OK)
         code = add_missing_users(m, &s);
@@ -345,4 +394,5 @@ move_fini(struct move *m)
     buf_fini(&m->groups);
     buf_fini(&m->users);
     map_fini(&m->delayed.hashes);
+    move_record_fini(&m->record);
 }

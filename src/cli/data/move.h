@@ -13,7 +13,7 @@
  * The clusters hold all the state, so an interrupted move can be repeated.  Until a group has been
  * handed over, a retained *note* at --to says how the move has found it, since a later run could
  * not tell its own pause from an operator's.  A group that is paused at --from and runs at --to has
- * been handed over, and is left alone.
+ * been handed over, and is left alone.  So is everything that the record (move_record.h) names.
  *
  * A function that returns an int returns an exit code (cli.h), and has printed the reason for a
  * failure.  move.c has the users and the delayed messages, and move_groups.c the groups. */
@@ -22,6 +22,7 @@
 
 #include "base/map.h"
 #include "cli/cli.h"
+#include "cli/data/move_record.h"
 #include "cli/data/source.h"
 #include "core/groups/groups.h"
 
@@ -48,15 +49,20 @@ struct move {
     struct buf            groups;  /* an array of struct moved_group */
     struct id_set         delayed; /* the ids at --from of the delayed messages that --to has got */
     struct buf            users;   /* of --from when they were last carried, as items of JSON */
+    struct move_record    record;  /* of --to */
 };
 
 /* Returns EXIT_USAGE if a broker is too old for a move, or a login is no administrator's. */
 int move_check_brokers(const struct move *m);
+/* Returns EXIT_USAGE if --from has been moved from the cluster that `to` reads. */
+int move_check_direction(const struct move *m, const struct source *to);
 /* Carries the users and the secret of `key_hash`, and creates the groups.  Returns EXIT_USAGE if
  * the new cluster does not suit the old one's logins or groups.  A further call carries only what
  * is new at --from, so it brings back nothing that an operator has removed from --to meanwhile. */
 int move_prepare(struct move *m);
-int move_stop_groups(struct move *m);
+/* Returns true if --from has a group that move_prepare() has not seen; false after a failure. */
+bool move_finds_new_group(const struct move *m);
+int  move_stop_groups(struct move *m);
 /* `source` has read the messages of --from. */
 int  move_start_groups(struct move *m, const struct source *source);
 void move_fini(struct move *m);
@@ -78,6 +84,8 @@ int move_ask(struct hearsay *h, const char *path, const struct hearsay_pair *par
              struct buf *room, struct view *v);
 /* Sends a POST with a body of JSON or, with `is_text`, of plain text. */
 int move_post(struct hearsay *h, const char *path, struct str body, bool is_text);
+/* Publishes a retained message.  An empty body clears the topic. */
+int move_retain(struct hearsay *h, const char *topic, struct str body);
 /* Takes the answers of both brokers to GET /move. */
 int move_create_groups(struct move *m, const struct view *old, const struct view *new);
 

@@ -74,15 +74,30 @@ belongs_to_hook(const struct view *state, const struct view *group)
             view_get(&parent, "hook"));
 }
 
+static bool
+is_movable(const struct view *state, const struct view *group)
+{
+    return group_name_is_valid(view_raw(group, "group")) && !belongs_to_hook(state, group);
+}
+
+static struct moved_group *
+find_moved_group(const struct move *m, struct str name)
+{
+    GROUPS_EACH (g, m)
+        if (str_eq(str_of(g->name), name))
+            return g;
+    return NULL;
+}
+
 static struct moved_group *
 obtain_group(struct move *m, const struct view *old)
 {
-    struct moved_group added = {.ordered_by     = view_count(old, "ordered_by"),
-                                .counts_letters = view_get(old, "dead_letters_of") != NULL};
+    struct moved_group  added = {.ordered_by     = view_count(old, "ordered_by"),
+                                 .counts_letters = view_get(old, "dead_letters_of") != NULL};
+    struct moved_group *known = find_moved_group(m, view_raw(old, "group"));
+    if (known)
+        return known;
     snprintf(added.name, sizeof added.name, "%.*s", STR_ARG(view_raw(old, "group")));
-    GROUPS_EACH (g, m)
-        if (strcmp(g->name, added.name) == 0)
-            return g;
     (void)source_parse_id(view_get(old, "owner"), &added.owner, &(uint64_t){0});
     buf_append(&m->groups, (struct str){(const uint8_t *)&added, sizeof added});
     return (struct moved_group *)(void *)(m->groups.p + m->groups.n) - 1;
@@ -113,11 +128,7 @@ write_note(const struct move *m, const struct moved_group *g, const char *text)
 {
     char topic[PATH_BYTES];
     snprintf(topic, sizeof topic, MOVE_NOTES "%s", g->name);
-    const struct hearsay_publish note = {.topic = topic, .body = text, .body_bytes = strlen(text)};
-    hearsay_set_retain(m->to, 1);
-    const enum hearsay_status status = hearsay_publish(m->to, &note, &(struct hearsay_receipt){0});
-    hearsay_set_retain(m->to, 0);
-    return status == HEARSAY_OK ? EXIT_OK : cli_fail("copy", m->to, status);
+    return move_retain(m->to, topic, str_of(text));
 }
 
 static int
@@ -152,6 +163,16 @@ create_group(struct move *m, const struct view *old, const struct view *new_stat
     char                note[128];
     if (g->is_handed_over)
         return EXIT_OK;
+    if (is_paused(old) && move_record_has(&m->record, MOVED_GROUP, str_of(g->name))) {
+        if (!exists && !g->counts_letters)
+            cli_sayf(
+                m->o,
+                "warning: the work group %s has been removed from --to since it was moved, and "
+                "stays so. To move it again, resume it at --from first\n",
+                g->name);
+        g->is_handed_over = true;
+        return EXIT_OK;
+    }
     if (exists && (view_get(&new, "hook") || view_count(&new, "ordered_by") != g->ordered_by ||
                    !str_eq(view_raw(old, "topics"), view_raw(&new, "topics")))) {
         cli_sayf(m->o,
@@ -184,9 +205,26 @@ move_create_groups(struct move *m, const struct view *old, const struct view *ne
     int               code = EXIT_OK;
     for (struct str rest = view_items(view_get(old, "groups"));
          code == EXIT_OK && view_next(&rest, &item) && view_open(&group, item.raw);)
-        if (group_name_is_valid(view_raw(&group, "group")) && !belongs_to_hook(old, &group))
+        if (is_movable(old, &group))
             code = create_group(m, &group, new);
     return code;
+}
+
+bool
+move_finds_new_group(const struct move *m)
+{
+    struct json_value item;
+    struct view       all, group;
+    const char       *body;
+    size_t            bytes;
+    if (hearsay_get(m->from, "/groups", NULL, 0, &body, &bytes) != HEARSAY_OK ||
+        !view_open(&all, str_of(body)))
+        return false;
+    for (struct str rest = view_items(view_get(&all, "groups"));
+         view_next(&rest, &item) && view_open(&group, item.raw);)
+        if (is_movable(&all, &group) && !find_moved_group(m, view_raw(&group, "group")))
+            return true;
+    return false;
 }
 
 /* ---- listing jobs ---- */
@@ -417,8 +455,10 @@ report_group(const struct move *m, const struct transfer *t)
                  name, name);
 }
 
+/* A group that --to already had is left out of the record, so that it can be removed there and
+ * moved again. */
 static int
-start_group(const struct move *m, struct moved_group *g, const struct source *source)
+start_group(struct move *m, struct moved_group *g, const struct source *source)
 {
     struct transfer t    = {.group = g, .source = source};
     int             code = visit_jobs(m, m->from, g, "unfinished", note_original, &t);
@@ -428,6 +468,10 @@ start_group(const struct move *m, struct moved_group *g, const struct source *so
         code = send_progress(m, &t);
     if (code == EXIT_OK && !g->was_paused)
         code = call_group(m->to, g, "resume");
+    if (code == EXIT_OK && !g->has_existed)
+        move_record_add(&m->record, MOVED_GROUP, str_of(g->name));
+    if (code == EXIT_OK)
+        code = move_record_save(&m->record, m->to);
     if (code == EXIT_OK)
         code = write_note(m, g, "");
     if (code == EXIT_OK)
@@ -442,7 +486,12 @@ start_group(const struct move *m, struct moved_group *g, const struct source *so
 int
 move_start_groups(struct move *m, const struct source *source)
 {
-    int code = EXIT_OK;
+    char id[MARK_TEXT_BYTES];
+    for (size_t i = 0; i < source->stream_count; i++) {
+        mark_text((struct mark){.stream = source->stream[i].id}, id);
+        move_record_add(&m->record, MOVED_STREAM, str_of(id));
+    }
+    int code = move_record_save(&m->record, m->to);
     GROUPS_EACH (g, m)
         if (code == EXIT_OK && !g->is_handed_over)
             code = start_group(m, g, source);

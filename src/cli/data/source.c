@@ -370,8 +370,18 @@ source_add_filter(struct source *s, const char *filter)
 }
 
 void
+source_add_last(struct source *s)
+{
+    for (size_t i = 0; i < s->stream_count; i++)
+        if (s->stream[i].floor > 0)
+            s->last = (struct last_messages){
+                .command = s->command, .h = s->h, .looks_at_all = s->is_unordered};
+}
+
+void
 source_close(struct source *s)
 {
+    last_messages_fini(&s->last);
     buf_fini(&s->filters);
     buf_fini(&s->cursor);
     buf_fini(&s->page);
@@ -411,6 +421,12 @@ turn_page(struct source *s)
         s->state = SOURCE_ENDED;
         return EXIT_OK;
     }
+    if (s->state == SOURCE_LAST) {
+        const int code = last_messages_read(&s->last, &s->page, &more);
+        s->rest        = buf_str(&s->page);
+        s->state       = more ? SOURCE_LAST : SOURCE_LOG;
+        return code;
+    }
     int code = s->state == SOURCE_LOG ? read_page(s) : read_retained(s, &more);
     if (s->state == SOURCE_LOG && s->is_unordered)
         s->is_last_page = s->page.n == 0 || has_passed_heads(s, s);
@@ -423,13 +439,13 @@ turn_page(struct source *s)
     return code;
 }
 
-/* Decides whether source_next() returns the message.  A retained message is skipped if the log
- * still has it.  After a failover to another broker, whose log may have a different order, the
- * noted heads no longer mark the end. */
+/* Decides whether source_next() returns the message.  A retained or last message is skipped if
+ * the log still has it.  After a failover to another broker, whose log may have a different order,
+ * the noted heads no longer mark the end. */
 static bool
 should_return(struct source *s, const struct source_message *m)
 {
-    if (s->state == SOURCE_RETAINED)
+    if (s->state == SOURCE_RETAINED || s->state == SOURCE_LAST)
         return !source_has(s, m->stream, m->seq);
     const struct source_stream *at = source_stream(s, m->stream);
     if (s->follows || (at && m->seq <= at->head) || strcmp(s->broker, hearsay_broker(s->h)) != 0)
@@ -483,7 +499,7 @@ source_next(struct source *s, struct source_message *m, int *code)
             if (s->state == SOURCE_ENDED)
                 s->rest = before; /* keep the message for source_extend() */
         } else if (s->state == SOURCE_RETAINED && s->retained_filter_index == s->filter_count)
-            s->state = SOURCE_LOG;
+            s->state = s->last.h ? SOURCE_LAST : SOURCE_LOG;
         else
             *code = turn_page(s);
     }

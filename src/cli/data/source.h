@@ -21,6 +21,7 @@
 #define CLI_DATA_SOURCE_H
 
 #include "cli/args/options.h"
+#include "cli/data/last_messages.h"
 #include "cli/print/view.h"
 
 enum { SOURCE_FILTERS_MAX = 16 };
@@ -60,8 +61,15 @@ struct source {
     /* `expected` is the number of messages that the log held when the source was opened, whether or
      * not they match the filters.  It serves the progress line, and is never updated.  `missing`
      * counts the messages that were removed or lost before they could be read. */
-    uint64_t expected, missing;
-    enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_RANGE, SOURCE_ENDED } state;
+    uint64_t             expected, missing;
+    struct last_messages last; /* has no handle unless source_add_last() has been called */
+    enum source_state {
+        SOURCE_RETAINED,
+        SOURCE_LAST,
+        SOURCE_LOG,
+        SOURCE_RANGE,
+        SOURCE_ENDED
+    } state;
 };
 
 /* Initialises `s`, notes the heads of the broker `h`, and prepares to read from the beginning.
@@ -82,6 +90,9 @@ int source_open_range(struct source *s, const char *command, struct hearsay *h,
                       const struct option_value *filter, const struct hearsay_range *range);
 /* Adds a borrowed filter before the first source_next(), if it is new and there is room. */
 void source_add_filter(struct source *s, const char *filter);
+/* Makes the source return the last messages of quiet topics (last_messages.h) between the retained
+ * messages and the log, whatever its filters are.  Call it before the first source_next(). */
+void source_add_last(struct source *s);
 /* Frees the source, but does not close its handle. */
 void source_close(struct source *s);
 /* Notes the broker's current heads as the new end, so that source_next() continues from where it

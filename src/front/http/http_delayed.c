@@ -157,7 +157,7 @@ reply_not_exported(struct conn *c)
 }
 
 static void
-on_exported(struct conn *c, const struct entry *e, struct wall due)
+on_exported(struct conn *c, const struct entry *e, struct wall due, struct str sender)
 {
     struct http_conn   *h    = conn_state(c);
     struct export_call *call = h->call_state;
@@ -166,6 +166,8 @@ on_exported(struct conn *c, const struct entry *e, struct wall due)
         render_message_without_stamp(&call->messages, e);
         call->messages.n--; /* reopen the object to add a member */
         render_time(&call->messages, "due", due);
+        if (sender.n > 0)
+            render_string(&call->messages, "delayed_by", sender);
         render(&call->messages, STR("}"));
     } else if (due.ms == 0) {
         reply_not_exported(c);
@@ -202,7 +204,7 @@ http_move_delayed(struct conn *c, struct http_conn *h, const struct http_ask *as
     if (count < found)
         render_next(&call->next, selected[count]);
     if (count == 0)
-        on_exported(c, NULL, server_wall(conn_server(c)));
+        on_exported(c, NULL, server_wall(conn_server(c)), STR(""));
     else if (!server_export_delayed(c, selected, count, on_exported))
         reply_not_exported(c);
     return ERR_OK;

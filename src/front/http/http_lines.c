@@ -402,6 +402,7 @@ begin_reading(struct conn *c, struct http_lines *l)
     r->in                  = l->in;
     r->line                = str_cut(buf_str(&r->in), 0, l->long_bytes);
     r->read.options        = l->options;
+    r->read.is_by_admin    = conn_has_right(c, RIGHT_ADMIN);
     buf_init(&r->meta, 0);
     render(&r->meta, buf_str(&l->meta));
     buf_init(&r->room, 0);
@@ -508,14 +509,14 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
         l->long_bytes = line.n;
         return ERR_BUSY;
     }
-    if (l->reading)
+    if (l->reading) {
         read = l->reading->read;
-    else if (l->objects && !read_simple(c, l, line, &read))
+    } else if (l->objects && !read_simple(c, l, line, &read)) {
+        read.is_by_admin = conn_has_right(c, RIGHT_ADMIN);
         read.why = line_object_read(server_facts(conn_server(c)), buf_str(&l->meta), &l->room,
                                     &l->headers, line, &read);
+    }
     const char *why = read.why;
-    if (!why && read.has_key_hash && !conn_has_right(c, RIGHT_ADMIN))
-        why = "only an administrator may set \"copied_key_hash\": leave it out";
     l->had_options =
         read.options.key.n > 0 || (read.args.headers.n > 0 && !read.options.is_deferred);
     choose_key(l, &read.options);

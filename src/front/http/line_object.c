@@ -75,12 +75,16 @@ line_object_read(const struct server_facts *facts, struct str meta, struct buf *
     why          = client_topic_problem(args->topic);
     if (why)
         return why;
+    if (read->is_by_admin && json_given(&m, STR("copied_delayed_by")) &&
+        !(at = read_string(json_given(&m, STR("copied_delayed_by")), at, &args->delayed_by)))
+        return "\"copied_delayed_by\" must be a string";
     publish_object_find(&object, &m, PUBLISH_BY_LINE);
     why = publish_object_read(&object, at, &read->options, headers);
     if (why)
         return why;
     const struct json_value *key_hash = json_given(&m, STR("copied_key_hash"));
     read->has_key_hash                = key_hash != NULL;
+    key_hash                          = read->is_by_admin ? key_hash : NULL;
     if (key_hash && (key_hash->kind != JSON_KIND_STRING ||
                      !key_hash_parse(key_hash->raw, &(struct hash128){0})))
         return "\"copied_key_hash\" must be the key_hash of a message: 32 hex digits";

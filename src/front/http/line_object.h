@@ -16,11 +16,13 @@
 
 /* A parsed line. */
 struct line_read {
-    struct publish_args    args;    /* the parser sets topic, body, headers and memory */
+    struct publish_args    args; /* the parser sets topic, body, headers, memory and delayed_by */
     struct publish_options options; /* in: the request's defaults; out: the options of this line */
-    /* The line has "copied_key_hash" (key_hash.h).  With it, a publisher could make readers drop
-     * another user's message as a repeat, so the caller accepts it only from an administrator. */
-    bool has_key_hash;
+    /* In: the publisher is an administrator, whose lines may have the members for copies of other
+     * users' messages.  With "copied_key_hash" (key_hash.h), anybody else could make readers drop a
+     * message as a repeat. */
+    bool is_by_admin;
+    bool has_key_hash; /* out: the line has "copied_key_hash", whether or not it counts */
     /* The caller may keep the result of line_object_read() here.  The parser does not touch it. */
     const char *why;
 };

@@ -30,6 +30,13 @@ server_user_status(const struct server *s, struct str name)
     return server_knows_users(s) ? USER_STATUS_REMOVED : USER_STATUS_UNKNOWN;
 }
 
+uint64_t
+server_user_id(const struct server *s, struct str name)
+{
+    const struct user *u = users_find(&s->access->users, name);
+    return u ? u->id : 0;
+}
+
 struct str
 server_user_name(const struct server *s, uint64_t id)
 {

@@ -25,8 +25,10 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "core/groups/groups_letters.h"
 #include "core/topics/deletions.h"
 #include "core/types/types_text.h"
+#include "core/types/vector.h"
 #include "front/access.h"
 #include "front/cluster.h"
 #include "front/cloudevents.h"
@@ -48,6 +50,7 @@
  * without a login.  The line is not published; an earlier release may publish it, but shows it to
  * no client. */
 #define USER_LINE "delayed-by: "
+#define ORIGINAL_HEADER "meta-copy-of-delayed: " /* `hearsay copy` writes it */
 
 enum {
     READ_MAX   = 100,     /* records in one read */
@@ -79,7 +82,8 @@ struct delay {
     /* Among the server's own publishes: the number of the deletion in DELETING, and in PUBLISHED
      * that of the message if the deletion has to wait for it, or else 0. */
     uint64_t               number;
-    struct delayed_message message; /* its topic lies behind this struct */
+    struct mark            original; /* its id in the cluster from which it was moved, or 0 */
+    struct delayed_message message;  /* its topic lies behind this struct */
 };
 
 struct delays {
@@ -251,6 +255,8 @@ delays_on_record(struct server *s, const struct record *r)
     d->id         = id;
     d->due_ms     = due_ms;
     d->bytes      = r->body.n;
+    if (!mark_parse(again_find_header(m.headers, STR(ORIGINAL_HEADER)), &d->original))
+        d->original = (struct mark){0};
     list_init(&d->in);
     all->bytes += d->bytes;
     map_add(&all->by_id, id, d);
@@ -330,12 +336,48 @@ format_key(uint64_t id, char key[KEY_BYTES])
     snprintf(key, KEY_BYTES, DELAY_RECORDS "%016llx", (unsigned long long)id);
 }
 
+/* Returns the reason why the sender may not publish to the topic now, or NULL if the sender may. A
+ * delayed message has no MQTT client id, so a filter with %c never allows it, neither when it is
+ * sent nor now. */
+static const char *
+sender_problem(const struct server *s, struct str sender, struct str topic)
+{
+    struct login who = {.user = sender_is_of_token(sender) ? sender : STR("")};
+    uint64_t     id;
+    if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
+        return NULL;
+    if (str_to_u64(sender, &id) && (who.user = server_user_name(s, id)).n == 0)
+        return "its user was removed";
+    return server_may_publish_as(s, &who, topic) ? NULL
+                                                 : "its sender may no longer publish to the topic";
+}
+
+/* Writes USER_LINE for the sender of a copied message.  Returns false if that sender could not
+ * publish the message here.  It then counts as the administrator's, so that it is not dropped. */
+static bool
+write_copied_sender(const struct server *s, const struct publish_args *args,
+                    char line[USER_LINE_BYTES])
+{
+    char           id_text[sizeof "18446744073709551615"];
+    struct str     sender = args->delayed_by;
+    const uint64_t id     = sender.n > 0 ? server_user_id(s, sender) : 0;
+    snprintf(id_text, sizeof id_text, "%llu", (unsigned long long)id);
+    if (id != 0)
+        sender = str_of(id_text);
+    else if (!sender_is_of_token(sender) || sender.n >= SENDER_BYTES_MAX ||
+             str_index(sender, '\n') < sender.n || str_index(sender, '\0') < sender.n)
+        return false;
+    snprintf(line, USER_LINE_BYTES, USER_LINE "%.*s\n", STR_ARG(sender));
+    return !sender_problem(s, sender, args->topic);
+}
+
 /* Writes USER_LINE for the connection's user. A caller without a login needs the line only if the
  * message's first header could be mistaken for it. */
 static void
 write_sender(const struct conn *c, struct str headers, char line[USER_LINE_BYTES])
 {
     struct str name = conn_caller_name(c);
+    line[0]         = '\0';
     if (sender_is_of_token(conn_sender(c)))
         snprintf(line, USER_LINE_BYTES, USER_LINE "%.*s\n", STR_ARG(conn_sender(c)));
     else if (access_user_id(c) != 0)
@@ -347,13 +389,14 @@ write_sender(const struct conn *c, struct str headers, char line[USER_LINE_BYTES
 enum err
 server_publish_later(struct conn *c, const struct publish_args *args, struct wall due, uint64_t ref)
 {
-    char       key[KEY_BYTES], user[USER_LINE_BYTES] = "";
+    char       key[KEY_BYTES], user[USER_LINE_BYTES];
     struct buf line, body, event = {0};
     if (!conn_may_publish(c, args->topic))
         return ERR_DENIED;
     struct str headers = sender_add(c, args->topic, args->headers);
     headers            = server_convert_event(c->server, args->topic, headers, &event);
-    write_sender(c, headers, user);
+    if (!write_copied_sender(c->server, args, user))
+        write_sender(c, headers, user);
     if (headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX) {
         buf_fini(&event);
         return ERR_LIMIT;
@@ -394,13 +437,23 @@ conn_owns_delayed(const struct conn *c, const struct delayed_message *m)
            (m->sender == access_user_id(c) && conn_may_publish(c, m->topic));
 }
 
+/* After a move, the sender still has the receipt of the old cluster.  Any publisher can claim such
+ * an id for a message, so it counts only among the caller's own. */
+static bool
+is_named_by(const struct conn *c, const struct delay *d, struct mark id)
+{
+    return mark_compare(d->message.id, id) == 0 ||
+           (d->original.stream != 0 && mark_compare(d->original, id) == 0 &&
+            d->message.sender == access_user_id(c));
+}
+
 enum err
 server_cancel_delayed(struct conn *c, struct mark id, uint64_t ref)
 {
     char                key[KEY_BYTES], line[sizeof RECORD_LINE + KEY_BYTES];
     const struct delay *d;
     for (size_t at = 0; (d = map_next(&c->server->dispatch.delays->by_id, &at));)
-        if (d->message.id.stream == id.stream && d->message.id.seq == id.seq)
+        if (is_named_by(c, d, id))
             break;
     if (!d)
         return ERR_NOTFOUND;
@@ -464,22 +517,6 @@ delete_record(struct delays *all, struct delay *d)
         d->number  = server_own_publishes(all->server).taken;
     }
     buf_fini(&line);
-}
-
-/* Returns the reason why the sender may not publish to the topic now, or NULL if the sender may. A
- * delayed message has no MQTT client id, so a filter with %c never allows it, neither when it is
- * sent nor now. */
-static const char *
-sender_problem(const struct server *s, struct str sender, struct str topic)
-{
-    struct login who = {.user = sender_is_of_token(sender) ? sender : STR("")};
-    uint64_t     id;
-    if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
-        return NULL;
-    if (str_to_u64(sender, &id) && (who.user = server_user_name(s, id)).n == 0)
-        return "its user was removed";
-    return server_may_publish_as(s, &who, topic) ? NULL
-                                                 : "its sender may no longer publish to the topic";
 }
 
 /* Puts the delay back into the heap, so that it does not hold up the messages that are due after
@@ -625,17 +662,22 @@ on_export_read(void *ctx, const struct record_set *records)
         const struct record *r = &records->row[i];
         struct msg           m;
         struct wall          due;
-        if (!delayed_parse(r->body, &due.ms, &m) ||
-            sender_problem(all->server, strip_sender(&m.headers), m.topic))
+        uint64_t             id;
+        if (!delayed_parse(r->body, &due.ms, &m))
             continue;
+        struct str sender = strip_sender(&m.headers);
+        if (sender_problem(all->server, sender, m.topic))
+            continue;
+        if (!sender_is_of_token(sender))
+            sender = str_to_u64(sender, &id) ? server_user_name(all->server, id) : STR("");
         const struct entry e = {.mark    = r->mark,
                                 .wall    = r->wall,
                                 .topic   = m.topic,
                                 .headers = m.headers,
                                 .body    = m.body};
-        exported(c, &e, due);
+        exported(c, &e, due, sender);
     }
-    exported(c, NULL, records ? server_wall(all->server) : (struct wall){0});
+    exported(c, NULL, records ? server_wall(all->server) : (struct wall){0}, STR(""));
 }
 
 bool

@@ -129,6 +129,12 @@ conn_caller_name(UNUSED const struct conn *c)
     return lab.is_anonymous ? STR(CALLER_ANONYMOUS) : STR("lamp");
 }
 
+uint64_t
+server_user_id(UNUSED const struct server *s, struct str name)
+{
+    return str_eq(name, STR("lamp")) ? 7 : 0;
+}
+
 struct str
 server_user_name(UNUSED const struct server *s, uint64_t id)
 {

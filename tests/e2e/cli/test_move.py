@@ -68,10 +68,10 @@ def test_exactly_the_unfinished_jobs_run_at_the_new_cluster(cluster: Cluster) ->
     ):
         assert after[key] == before[key], key
 
-    assert new.cli("groups", "retry", "g").returncode == 0
+    assert new.cli("groups", "retry", "g", taken[4]["id"]).returncode == 0
     assert drain(new) == ["4"]
     old.publish("t/0", "from a publisher that has not moved yet")
-    copy(old, new, "--move")
+    assert "twice" not in copy(old, new, "--move")
     assert drain(new) == ["from a publisher that has not moved yet"]
 
 
@@ -138,7 +138,7 @@ def test_a_move_that_was_interrupted_starts_the_group_that_it_has_paused(cluster
     assert drain(new) == ["waiting"]
 
 
-def test_the_end_of_following_carries_only_what_is_new(cluster: Cluster, tmp_path) -> None:
+def test_following_carries_only_what_is_new(cluster: Cluster, tmp_path) -> None:
     # Broken if a late group is stranded, or if a user that was removed from the new cluster comes back.
     old, new = apart(cluster), apart(cluster)
     for name in ("admin", "reader", "writer"):
@@ -150,14 +150,84 @@ def test_the_end_of_following_carries_only_what_is_new(cluster: Cluster, tmp_pat
         assert [users.change(b, name, "DELETE").status for b, name in ((new, "reader"), (old, "writer"))] == [200, 200]
         users.add(old, "late", hash=users.digest("late"))
         groups.make(old)
-        publish_lines(old, [{"topic": "t/0", "body": body} for body in ("finished", "waiting")])
-        groups.done(old, *groups.take(old))
+        copier.wait_err("work group g is paused at --from")
+        old.publish("t/0", "waiting")
+        users.add(old, "later", hash=users.digest("later"))
+        cancelled, _ = (old.publish(f"later/{i}", "x", headers={"Hearsay-Delay": "1h"}) for i in range(2))
+        assert old.http("DELETE", f"/delayed/{cancelled['id']}").status == 200
     finally:
         code = copier.kill(signal.SIGINT)
     assert code == 0, copier.err
     assert "the user 'writer' has been removed from --from" in copier.err
-    assert [user["name"] for user in new.http("GET", "/users").json()["users"]] == ["admin", "late", "writer"]
+    assert [user["name"] for user in new.http("GET", "/users").json()["users"]] == ["admin", "late", "later", "writer"]
+    assert [m["topic"] for m in new.http("GET", "/delayed/%23").json()["delayed"]] == ["later/1"]
     assert drain(new) == ["waiting"]
+
+
+def test_a_new_run_brings_back_nothing_that_was_removed(cluster: Cluster, tmp_path) -> None:
+    # Broken if a user regains its rights, a removed group returns, or a cancelled message is published after all.
+    old, new = apart(cluster), apart(cluster)
+    for name in ("admin", "writer"):
+        users.add(old, name, hash=users.digest(users.SECRET[name]), role="admin")
+    groups.make(old)
+    old.publish("later/far", "x", headers={"Hearsay-Delay": "1h"})
+    move = ("--move", "--from-credentials", write_login(tmp_path, "admin", users.SECRET["admin"]))
+    copy(old, new, *move)
+    [waiting] = new.http("GET", "/delayed/%23").json()["delayed"]
+    for path in (f"/delayed/{waiting['id']}", "/groups/g", "/users/writer"):
+        assert new.http("DELETE", path, headers=users.basic("admin")).status == 200, path
+
+    said = copy(old, new, *move)
+    assert "the user 'writer' has been removed from --to" in said
+    assert "the work group g has been removed from --to" in said
+    assert [user["name"] for user in new.http("GET", "/users").json()["users"]] == ["admin"]
+    assert new.http("GET", "/groups").json()["groups"] == []
+    assert new.http("GET", "/delayed/%23").json()["delayed"] == []
+    groups.call(old, "g/resume")
+    assert "work group g is paused at --from" in copy(old, new, *move)
+
+
+def test_a_move_back_into_the_old_cluster_is_refused(cluster: Cluster) -> None:
+    # Broken if the old cluster gets copies of its own messages, and runs them as new jobs.
+    old, new = apart(cluster), apart(cluster)
+    old.publish("t/0", "once")
+    copy(old, new, "--move")
+    assert "move into an empty cluster" in copy(new, old, "--move", code=2)
+    assert [m["body"] for m in old.read_all()] == ["once"]
+
+
+def test_the_last_message_of_a_quiet_topic_moves_too(cluster: Cluster) -> None:
+    # Broken if /latest answers at the old cluster but not at the new one, or with a cut body.
+    old, new = apart(cluster, args=["--retention", "1s"]), apart(cluster)
+    bodies = {f"quiet/{i} ä%?": str(i) for i in range(250)} | {"quiet/large": "0123456789" * 50000}
+    old.publish("quiet/large", "older")
+    old.publish("quiet/large", "retained", headers={"Hearsay-Retain": "1"})
+    publish_lines(old, [{"topic": topic, "body": body} for topic, body in bodies.items()])
+
+    def has_aged_out() -> bool:
+        old.publish("busy", "x")
+        return all(t["messages"] == 0 for t in old.http("GET", "/topics?prefix=quiet").json()["topics"])
+
+    wait_for(has_aged_out, 60, "retention")
+    assert "a topic's last message stays behind" in copy(old, apart(cluster))
+    for _ in range(2):
+        copy(old, new, "--move")
+        copies = [(m["topic"], m["body"]) for m in new.read_all() if m["topic"] != "busy"]
+        assert sorted(copies) == sorted([*bodies.items(), ("quiet/large", "retained")])
+    assert new.http("GET", "/latest/quiet/large").body.decode() == bodies["quiet/large"]
+
+
+def test_a_sender_cancels_its_delayed_message_by_the_old_receipt(cluster: Cluster, tmp_path) -> None:
+    # Broken if the message becomes the administrator's, or if another user can cancel it.
+    old, new = apart(cluster), apart(cluster)
+    users.add(old, "admin", hash=users.digest(users.SECRET["admin"]), role="admin")
+    for name in ("reader", "writer"):
+        users.add(old, name, hash=users.digest(users.SECRET[name]), publish=["#"], subscribe=["#"])
+    receipt = old.publish("later", "x", headers={"Hearsay-Delay": "1h", **users.basic("writer")})
+    copy(old, new, "--move", "--from-credentials", write_login(tmp_path, "admin", users.SECRET["admin"]))
+    path = f"/delayed/{receipt['id']}"
+    assert [new.http("DELETE", path, headers=users.basic(name)).status for name in ("reader", "writer")] == [404, 200]
+    assert new.http("GET", "/delayed/%23").json()["delayed"] == []
 
 
 def test_a_group_keeps_its_creator(cluster: Cluster, tmp_path) -> None:
@@ -272,8 +342,7 @@ def test_wrong_progress_is_refused(broker: Broker) -> None:
 
 def test_only_an_administrator_may_give_a_copy_its_key_hash(broker: Broker) -> None:
     # Broken if a publisher can make readers drop the message of another as a repeat.
-    users.add(broker, "writer", hash=users.digest(users.SECRET["writer"]))
+    users.add(broker, "writer", hash=users.digest(users.SECRET["writer"]), publish=["#"])
     line = json.dumps({"topic": "t", "body": "x", "copied_key_hash": "ab" * 16})
-    answer = broker.http("POST", "/topics", line, {"Content-Type": "application/x-ndjson", **users.basic("writer")})
-    assert "administrator" in json.loads(answer.body)["detail"]
-    assert broker.read_all() == []
+    broker.http("POST", "/topics", line, {"Content-Type": "application/x-ndjson", **users.basic("writer")})
+    assert [m.get("key_hash") for m in broker.read_all()] == [None]

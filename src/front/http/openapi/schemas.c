@@ -94,6 +94,7 @@ static const struct api_field publish_line[] = {
     {"at?", "time", "publish it at this time"},
     {"key?", "string", "a repeat with this key stores nothing"},
     {"copied_key_hash?", "string", "for administrators: the key_hash that readers are to see"},
+    {"copied_delayed_by?", "string", "for administrators: the user who may cancel a delayed copy"},
     {"lamport?", "integer", "the message gets a later Lamport time"},
     {"after?", "string", "order it after the messages that this cursor covers"},
     {"acks?", "0..16|string", "the copies to wait for: a number, majority or all"},
