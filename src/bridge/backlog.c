@@ -27,7 +27,6 @@ enum {
     ITEM_BYTES_MAX = 4 << 20, /* of all items; the last one may go beyond it */
     PULLS_MAX      = 4096,    /* in one call, so that clients do not wait */
     COUNT_AFTER_MS = 1000,
-    DEAD_POLL_MS   = 5,
     LOG_REMOVED_MS = 10000,
     LIVE_GRACE_MS  = 1000,
 };
@@ -62,11 +61,24 @@ item_enter(struct bridge *b, struct item *item, enum item_state next)
 }
 
 static void
+on_dead_letter_outcome(struct server *s, struct own_watch *w, bool is_stored)
+{
+    struct item *item = LIST_OF(w, struct item, dead_watch);
+    (void)s;
+    if (is_stored)
+        item_enter(item->dead_at, item, ITEM_DONE);
+    bridge_wake(item->dead_at, 0);
+}
+
+static void
 publish_dead_letter(struct bridge *b, struct item *item)
 {
-    enum err e = dispatch_publish_dead_letter(b->server, str_of(bridge_name(b)), 0, &item->entry,
-                                              item->dead_reason, item->refusal_count);
-    item->dead_number = e == ERR_OK ? server_own_publishes(b->server).taken : 0;
+    enum err e    = dispatch_publish_dead_letter(b->server, str_of(bridge_name(b)), 0, &item->entry,
+                                                 item->dead_reason, item->refusal_count);
+    item->dead_at = b;
+    if (e == ERR_OK)
+        own_watch_begin(b->server, &item->dead_watch, own_receipt_of_last(b->server),
+                        on_dead_letter_outcome);
 }
 
 /* A scouted item will be read again.  A dead letter that is refused stays where it is, or else a
@@ -182,6 +194,7 @@ free_item(struct bridge *b, struct item *item)
     b->backlog.count--;
     b->backlog.bytes -= text_bytes(&item->entry);
     list_remove(&item->link);
+    own_watch_cancel(&item->dead_watch);
     mem_free(item);
 }
 
@@ -434,18 +447,6 @@ apply_checkpoint_if_reached(struct bridge *b)
     }
 }
 
-static void
-await_dead_letter(struct bridge *b, struct item *item)
-{
-    struct own_publishes own = server_own_publishes(b->server);
-    if (own.lost >= item->dead_number)
-        publish_dead_letter(b, item);
-    else if (own.answered >= item->dead_number)
-        item_enter(b, item, ITEM_DONE);
-    if (item->dead_number != 0)
-        bridge_wake(b, DEAD_POLL_MS);
-}
-
 void
 backlog_advance(struct bridge *b)
 {
@@ -453,8 +454,8 @@ backlog_advance(struct bridge *b)
     LIST_EACH(node, &b->backlog.items)
     {
         struct item *item = ITEM_OF(node);
-        if (item->state == ITEM_DEAD)
-            await_dead_letter(b, item);
+        if (item->state == ITEM_DEAD && !own_watch_is_running(&item->dead_watch))
+            publish_dead_letter(b, item);
         if (item->state != ITEM_DONE)
             return;
         /* If the vector is full, the next checkpoint moves the position. */

@@ -24,6 +24,7 @@
 #include "server/sections/position.h"
 #include "bridge/retained.h"
 #include "bridge/transport.h"
+#include "front/own_publish.h"
 #include "server/server_private.h"
 
 enum { BRIDGE_TICK_MS = 250, BRIDGE_TEXT_BYTES = 1024, BRIDGE_PACKET_BYTES_MAX = 17 << 20 };
@@ -66,7 +67,8 @@ struct item {
     bool        is_overtaken; /* the far side has accepted a later message since it refused this */
     bool        was_accepted; /* it may still be sent again, behind a message that it overtook */
     const char *dead_reason;
-    uint64_t    dead_number; /* of the dead letter among the server's own publishes, or 0 */
+    struct bridge   *dead_at;    /* the bridge that has given it up */
+    struct own_watch dead_watch; /* for its dead letter; idle if that has to be published again */
 };
 
 #define ITEM_OF(node) LIST_OF(node, struct item, link)

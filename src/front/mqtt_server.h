@@ -241,8 +241,8 @@ void mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, 
  * clock of the broker at which they were published. */
 void mqtt_server_on_batch_stored(struct mqtt_server *mqtt, struct wall published_at);
 
-/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/entry/copies.h),
- * and deletes the rows of wills that are stored.  The server calls this in each turn, after the
+/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/entry/copies.h).
+ * The server calls this in each turn, after the
  * engine's turn. */
 void mqtt_server_turn(struct mqtt_server *mqtt);
 

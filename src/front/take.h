@@ -161,18 +161,6 @@ bool server_is_lost(const struct server *s, struct str origin, uint64_t ms);
  * no such member, if it is unreachable, or if it is this broker. */
 uint64_t server_process_at(const struct server *s, struct str origin);
 
-/* Progress of the stored messages that server_publish_own() has accepted since the start, which are
- * numbered from 1.  Refused publishes and live messages get no number. */
-struct own_publishes {
-    /* The number of the last publish that the server accepted. */
-    uint64_t taken;
-    /* The publishes up to this number are on disk, or were lost because the disk was full. */
-    uint64_t answered;
-    uint64_t lost; /* the number of the last publish that was lost; 0: none */
-};
-/* Returns the current counts.  To wait for a publish, remember `taken` right after it, and wait
- * until `answered` has reached that number. */
-struct own_publishes server_own_publishes(const struct server *s);
 /* Returns this broker's origin: its "host:port", as written in its streams.  The text is valid as
  * long as the server. */
 struct str server_origin(const struct server *s);

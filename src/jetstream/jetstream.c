@@ -453,7 +453,6 @@ run_turn(struct server *s)
 {
     js_run_deferred(s->jetstream);
     js_orphans_flush(s->jetstream);
-    js_work_turn(s->jetstream);
     publishing_send_echo(s->jetstream);
     nats_link_flush(s->jetstream->link, publishing_batch_ms(s->jetstream));
 }

@@ -775,7 +775,7 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
     if (before)
         before->next = p;
     *last = pool_handle(p);
-    s->counters.own_taken += !c && !is_live;
+    s->own.taken += !c && !is_live;
     if (!is_live && !l->bucket)
         follow_predecessor(p);
     if (is_live)

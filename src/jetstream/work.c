@@ -23,7 +23,6 @@ struct js_work {
     struct map            start_wait_by_conn;
     struct lifecycle_hook hook;
     struct group_upkeep   upkeep;
-    uint64_t              own_answered; /* at the last turn */
 };
 
 static const char too_many_brokers[] =
@@ -294,15 +293,6 @@ js_work_tick(struct jetstream *js)
             break;
         end_start_wait(js->work, w); /* its connection has not asked again */
     }
-}
-
-void
-js_work_turn(struct jetstream *js)
-{
-    uint64_t answered = server_own_publishes(js->server).answered;
-    if (answered != js->work->own_answered)
-        dispatch_wake(js->server);
-    js->work->own_answered = answered;
 }
 
 void

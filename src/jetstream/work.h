@@ -23,8 +23,6 @@ void js_work_init(struct jetstream *js);
 void js_work_stop(struct jetstream *js);
 void js_work_fini(struct jetstream *js);
 void js_work_tick(struct jetstream *js);
-/* Wakes the modules if an own publish has been answered. */
-void js_work_turn(struct jetstream *js);
 /* Ignores the records of other modules. */
 void js_work_on_record(struct jetstream *js, const struct record *r);
 

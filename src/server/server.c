@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "core/members/roster.h"
+#include "front/own_publish.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "io/lockdir.h"
@@ -294,6 +295,7 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
+        own_watches_settle(s);
         key_secret_turn(s);
         LAYERS_EACH (l, s, turn)
             l->turn(s);
@@ -664,6 +666,7 @@ make(struct config *config)
     lifecycle_init(s);
     reloads_init(s);
     list_init(&s->connectors);
+    list_init(&s->own.watches);
     s->embedded = embedded_new(s);
     s->peers    = peers_new(s);
     s->mqtt     = mqtt_server_new(s);

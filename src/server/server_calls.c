@@ -114,7 +114,7 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
     if (!c) {
         if (a.err == ERR_OK && args->will_of != 0)
             order_on_will(s, args->will_of, a.id);
-        s->counters.own_taken += a.err == ERR_OK && !a.live;
+        s->own.taken += a.err == ERR_OK && !a.live;
         return e;
     }
     if (e == ERR_OK)
@@ -221,13 +221,6 @@ server_keeps_stalling(const struct server *s, uint64_t stall_ms_max)
 {
     return s->stall && stall_is_chronic(s->stall, server_now(s)) &&
            s->stall->last_ms < stall_ms_max;
-}
-
-struct own_publishes
-server_own_publishes(const struct server *s)
-{
-    const struct server_counters *n = &s->counters;
-    return (struct own_publishes){n->own_taken, n->own_answered, n->own_lost};
 }
 
 /* ---- subscribe ---- */

@@ -27,10 +27,17 @@ struct server_counters {
     uint64_t heads_too_slow;
     uint64_t links_open, link_bytes_in, link_bytes_out, dials, dials_failed;
     uint64_t publishes, publishes_busy, publishes_slowed, publishes_full, deliveries, gaps, expired;
-    uint64_t commits, commit_groups, commits_failed, reads, own_taken, own_answered, own_lost;
+    uint64_t commits, commit_groups, commits_failed, reads;
     uint64_t client_bytes_in;
     uint64_t disk_bytes, disk_free_bytes, retained, file_bytes, wal_bytes;
     struct durations publish, commit, delivery;
+};
+
+/* The numbers of the broker's own publishes (front/own_publish.h): the last that was accepted, the
+ * last that has its outcome, and the last that was lost. */
+struct own_publishes {
+    uint64_t    taken, answered, lost;
+    struct list watches;
 };
 
 /* Who is told about a publish: its conn, and the front's reference. */
@@ -77,6 +84,7 @@ struct server {
     struct keys           *keys;           /* of publishes */
     struct buf             sender_headers; /* the result of sender_add() */
     struct server_counters counters;
+    struct own_publishes   own;
     struct rates           rates;
     struct reloads         reloads;
     struct key_secret      key_secret;

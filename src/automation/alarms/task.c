@@ -16,6 +16,7 @@
 #include "automation/alarms/old_points.h"
 #include "automation/alarms/search.h"
 #include "automation/alarms/self_alarm.h"
+#include "front/own_publish.h"
 #include "server/core_access.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
@@ -47,9 +48,10 @@ struct scan {
 
 /* A cursor that becomes the position once the broker's own publish `number` is answered. */
 struct checkpoint {
-    bool          is_taken;
-    struct vector cursor;
-    uint64_t      stamp, number, sent_count;
+    bool               is_taken;
+    struct vector      cursor;
+    uint64_t           stamp, sent_count;
+    struct own_receipt output; /* of the messages up to `cursor` */
 };
 
 struct section_task {
@@ -72,11 +74,10 @@ struct section_task {
     struct scan  *scan;
     struct list   turn; /* in owner.scanners */
     bool          is_at_end, needs_rescan;
-    enum occasion survey;   /* SURVEY or GAP */
-    struct vector surveyed; /* the reader has passed these messages when the survey begins */
-    /* The numbers of the broker's own publishes: the last before our first, and our last. */
-    uint64_t first_number, last_number;
-    enum err refusal; /* of a publish, or OK */
+    enum occasion survey;       /* SURVEY or GAP */
+    struct vector surveyed;     /* the reader has passed these messages when the survey begins */
+    struct own_receipt output;  /* since the reader was opened */
+    enum err           refusal; /* of a publish, or OK */
 
     /* The messages below `free_lsn` may be read.  The next ones follow when `announced` is here. */
     uint64_t      free_lsn, next_free_lsn;
@@ -121,12 +122,12 @@ publish_output(void *ctx, const struct publish_args *args)
     struct section_task *t     = ctx;
     struct publish_args  keyed = *args;
     keyed.first                = &(struct outcome){0};
-    if (t->last_number == t->first_number) /* the losses so far were those of others */
-        t->first_number = t->last_number = server_own_publishes(t->server).taken;
+    if (own_receipt_count(t->output) == 0) /* the losses so far were those of others */
+        t->output = own_receipt_open(t->server);
     enum err e = server_publish_own(t->server, &keyed);
     t->sent_count += e == ERR_OK;
     if (e == ERR_OK)
-        t->last_number = server_own_publishes(t->server).taken;
+        own_receipt_extend(t->server, &t->output);
     else if (e != ERR_STALE && e != ERR_INVALID && e != ERR_LIMIT)
         t->refusal = e;
     return e;
@@ -156,8 +157,7 @@ may_step(struct section_task *t, uint32_t *steps)
 static bool
 has_lost_output(const struct section_task *t)
 {
-    return t->refusal != ERR_OK || (t->last_number > t->first_number &&
-                                    server_own_publishes(t->server).lost > t->first_number);
+    return t->refusal != ERR_OK || own_receipt_has_loss(t->server, t->output);
 }
 
 /* ---- the position ---- */
@@ -168,7 +168,7 @@ take_checkpoint(struct section_task *t)
     struct automaton  *a = t->automaton;
     struct checkpoint *c = &t->checkpoint;
     c->is_taken   = server_services(t->server)->cursor(t->server, t->reader, &c->cursor, &c->stamp);
-    c->number     = t->last_number;
+    c->output     = t->output;
     c->sent_count = t->sent_count;
     for (int kind = 0; a->held_count > 0 && kind < TIMER_KINDS; kind++) {
         LIST_EACH(node, &a->rows.timers[kind])
@@ -215,8 +215,7 @@ save_rules(struct section_task *t)
 static void
 move_position(struct section_task *t)
 {
-    if (t->checkpoint.is_taken &&
-        server_own_publishes(t->server).answered >= t->checkpoint.number) {
+    if (t->checkpoint.is_taken && !own_receipt_is_pending(t->server, t->checkpoint.output)) {
         apply_checkpoint(t);
         if (t->automaton->held_count == 0)
             save_rules(t);
@@ -648,9 +647,9 @@ end_waiting(struct section_task *t)
 {
     if (must_wait(t) || !(t->automaton->section ? open_reader(t) : has_announced_messages(t)))
         return;
-    t->refusal      = ERR_OK;
-    t->live_stamp   = UINT64_MAX;
-    t->first_number = t->last_number = server_own_publishes(t->server).taken;
+    t->refusal    = ERR_OK;
+    t->live_stamp = UINT64_MAX;
+    t->output     = own_receipt_open(t->server);
     if (t->reader != 0 && t->automaton->kind == &alarm_kind)
         CHECK(vector_copy(&t->unarrived, &t->position.cursor) == ERR_OK);
     (void)drop_arrived_marks(t);
@@ -839,8 +838,7 @@ task_abandon(struct section_task *t)
 bool
 task_is_idle(const struct section_task *t)
 {
-    return t->is_at_end && !has_lost_output(t) &&
-           server_own_publishes(t->server).answered >= t->last_number;
+    return t->is_at_end && !has_lost_output(t) && !own_receipt_is_pending(t->server, t->output);
 }
 
 bool

@@ -82,14 +82,14 @@ publish_state(struct server *s, struct str line, bool is_on)
 void
 group_states_update(struct group_states *states, struct server *s, struct str lines)
 {
-    const struct own_publishes own    = server_own_publishes(s);
-    struct buf                 record = {0};
-    struct coordination        cluster;
-    if (!sections_are_loaded(s) || own.answered < states->last)
+    const enum own_outcome outcome = own_receipt_outcome(s, states->receipt);
+    struct buf             record  = {0};
+    struct coordination    cluster;
+    if (!sections_are_loaded(s) || outcome == OWN_PENDING)
         return;
-    if (states->first > 0 && states->first <= states->last && own.lost >= states->first)
+    if (outcome == OWN_LOST)
         sections_put(s, SECTION_AUTOMATON, RECORD_ID, buf_str(&states->before), true);
-    states->first = 0;
+    states->receipt = own_receipt_open(s);
     server_services(s)->coordination(s, &cluster);
     if (!cluster.is_confirmed || (!s->alarms.known && !s->config->self_alarms))
         return;
@@ -105,8 +105,7 @@ group_states_update(struct group_states *states, struct server *s, struct str li
         if (str_starts(line, STR(GROUP_SUBJECTS)) && !has_subject_of(were_on, line) &&
             publish_state(s, line, true))
             buf_sayf(&record, "%.*s\n", STR_ARG(line));
-    states->first = own.taken + 1;
-    states->last  = server_own_publishes(s).taken;
+    own_receipt_extend(s, &states->receipt);
     sections_put(s, SECTION_AUTOMATON, RECORD_ID, buf_str(&record), true);
     buf_fini(&record);
 }

@@ -9,6 +9,7 @@
 #define AUTOMATION_HEALTH_GROUP_STATES_H
 
 #include "base/buf.h"
+#include "front/own_publish.h"
 
 /* The alarm of 0.4.0 watches only $SYS/brokers and $SYS/sections, and may run for the cluster. */
 #define GROUP_SUBJECTS "$SYS/sections/group/"
@@ -18,8 +19,8 @@ struct server;
 /* The last change, which is taken back and repeated if a publish fails.  The owner frees `before`.
  */
 struct group_states {
-    struct buf before;      /* the record */
-    uint64_t   first, last; /* among the server's own publishes */
+    struct buf         before; /* the record */
+    struct own_receipt receipt;
 };
 
 void group_states_open(struct server *s);

@@ -45,6 +45,7 @@
 #include "front/mqtt/timing.h"
 #include "front/mqtt/visits.h"
 #include "front/mqtt/window.h"
+#include "front/own_publish.h"
 #include "front/take.h"
 
 enum {
@@ -212,10 +213,8 @@ struct mqtt_session {
     /* The forks whose publishes dedup_stamp accounts for. */
     const struct session_lineage *lineage; /* lazy */
 
-    /* The server numbers the broker's own publishes from 1 (struct own_publishes in front/take.h).
-     * This is the number of the publish that carried the session's latest record.  That record is
-     * on disk, or lost, once own_publishes.answered has reached this number. */
-    uint64_t record_publish_count;
+    /* Covers the publish that carried the session's latest record. */
+    struct own_receipt record_receipt;
 
     /* The id in the key of the will's record; 0 if the will is not to have a record. */
     uint64_t will_id;

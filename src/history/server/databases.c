@@ -101,10 +101,8 @@ set_default_policy(struct conn *c, struct str database, struct str policy)
 bool
 databases_is_storing(struct conn *c, struct str database)
 {
-    const struct section_record *r   = sections_find(c->server, SECTION_POLICY, hash64(database));
-    const struct own_publishes   own = server_own_publishes(c->server);
-    return r && (!list_is_empty(&r->unpublished) || own.answered < r->number ||
-                 (r->number != 0 && own.lost >= r->number));
+    const struct section_record *r = sections_find(c->server, SECTION_POLICY, hash64(database));
+    return r && (!list_is_empty(&r->unpublished) || own_watch_is_running(&r->watch));
 }
 
 const char *

@@ -2,6 +2,7 @@
 
 #include "base/digits.h"
 #include "base/mem.h"
+#include "front/own_publish.h"
 #include "front/take.h"
 #include "server/server_private.h"
 
@@ -105,8 +106,7 @@ import_records_put_page(struct server *s, struct mark import, struct str footpri
 {
     char key[RECORD_KEY_BYTES_MAX];
     snprintf(key, sizeof key, IMPORT_RECORDS "%016llx/%llx-%llu", (unsigned long long)import.stream,
-             (unsigned long long)server_nonce(s),
-             (unsigned long long)server_own_publishes(s).taken);
+             (unsigned long long)server_nonce(s), (unsigned long long)own_receipt_of_last(s).last);
     return put_record(s, str_of(key), footprint);
 }
 

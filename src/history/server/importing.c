@@ -10,6 +10,7 @@
 #include "core/types/page.h"
 #include "core/types/types_text.h"
 #include "core/types/vector.h"
+#include "front/own_publish.h"
 #include "history/server/statistics.h"
 #include "front/take.h"
 #include "history/server/import_records.h"
@@ -32,8 +33,8 @@ struct points_import {
     struct buf            bytes, ids;
     struct points_page    page;
     uint64_t              key[POINTS_PARTS_MAX];
-    uint32_t              published_count;           /* the announcement follows the parts */
-    uint64_t              first_number, last_number; /* among the broker's own publishes */
+    uint32_t              published_count; /* the announcement follows the parts */
+    struct own_receipt    receipt;
     struct import_result  result;
 
     /* The rest is only for an import with an id. */
@@ -192,7 +193,7 @@ publish_part(struct server *s, struct points_import *i)
              POINTS_TOPIC_HEADER "%.*s\n" POINTS_FROM_HEADER "%lld\n" POINTS_KEY_HEADER
                                  "%llx-%llu\n",
              STR_ARG(part->topic), (long long)part->times.from, (unsigned long long)server_nonce(s),
-             (unsigned long long)server_own_publishes(s).taken);
+             (unsigned long long)own_receipt_of_last(s).last);
     i->key[i->published_count] = hash64(buf_str(&headers));
     enum err e = server_publish_own(s, &(struct publish_args){STR(POINTS_TOPIC), buf_str(&headers),
                                                               part->blocks, .keep = true,
@@ -210,7 +211,7 @@ static enum err
 publish_next(struct server *s, struct points_import *i)
 {
     struct span times = SPAN_NONE;
-    if (i->first_number == 0 && has_id(i))
+    if (own_receipt_count(i->receipt) == 0 && has_id(i))
         return import_records_put_head(s, i->result.import, i->is_last);
     if (i->forgotten.n > 0) {
         const struct str keys = buf_str(&i->forgotten);
@@ -233,18 +234,18 @@ static enum err
 continue_publishing(struct server *s, struct points_import *i)
 {
     while (i->published_count <= i->page.count) {
-        const uint64_t number = server_own_publishes(s).taken + 1;
-        enum err       e      = publish_next(s, i);
+        if (own_receipt_count(i->receipt) == 0)
+            i->receipt = own_receipt_open(s);
+        const enum err e = publish_next(s, i);
         if (e != ERR_OK)
             return e == ERR_BUSY ? ERR_MORE : e;
-        i->first_number = i->first_number > 0 ? i->first_number : number;
-        i->last_number  = server_own_publishes(s).taken;
+        own_receipt_extend(s, &i->receipt);
     }
-    if (server_own_publishes(s).answered < i->last_number)
+    if (own_receipt_is_pending(s, i->receipt))
         return ERR_MORE;
     i->phase = COUNTING;
     CHECK(vector_copy(&i->needed, server_vector(s)) == ERR_OK);
-    return server_own_publishes(s).lost >= i->first_number ? ERR_FULL : ERR_OK;
+    return own_receipt_has_loss(s, i->receipt) ? ERR_FULL : ERR_OK;
 }
 
 /* Returns MORE until the import has ended. */

@@ -6,6 +6,7 @@
 #include "core/topics/filters.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/own_publish.h"
 #include "history/server/query_budget.h"
 #include "history/server/statistics.h"
 #include "front/take.h"
@@ -15,7 +16,7 @@
 
 #include <stdio.h>
 
-enum { MERGE_WAIT_MS = 5000, ANNOUNCEMENT_POLL_MS = 10 };
+enum { MERGE_WAIT_MS = 5000 };
 
 struct conn *
 requests_find_client(struct server *s, uint64_t handle)
@@ -177,10 +178,10 @@ server_export_readings(struct conn *c, struct str filter, struct span times, str
 /* ---- imports ---- */
 
 struct import {
-    struct merge merge;
-    uint64_t     conn;
-    import_done *done;
-    uint64_t announcement; /* its number among the broker's own publishes; 0: not published yet */
+    struct merge     merge;
+    uint64_t         conn;
+    import_done     *done;
+    struct own_watch announcement;
 };
 
 static void
@@ -206,13 +207,12 @@ requests_announce(struct server *s, struct span times, bool are_points)
         s, &(struct publish_args){.topic = STR(STATISTICS_IMPORT_TOPIC), .body = str_of(body)});
 }
 
-static enum err
-announce_import(struct server *s, struct import *i)
+static void
+on_announced(struct server *s, struct own_watch *w, bool is_stored)
 {
-    enum err e = requests_announce(s, i->merge.result.times, false);
-    if (e == ERR_OK)
-        i->announcement = server_own_publishes(s).taken;
-    return e;
+    struct import *i = LIST_OF(w, struct import, announcement);
+    list_remove(&i->merge.link);
+    end_import(s, i, is_stored ? ERR_OK : ERR_FULL);
 }
 
 void
@@ -231,16 +231,18 @@ requests_continue(struct server *s)
     LIST_EACH(node, &s->statistician->imports)
     {
         struct import *i = (struct import *)LIST_OF(node, struct merge, link);
-        enum err       e = s->life == LIFE_CLOSED ? ERR_REFUSED
-                           : i->announcement == 0 ? announce_import(s, i)
-                                                  : ERR_OK;
-        if (e == ERR_OK && server_own_publishes(s).answered < i->announcement) {
-            statistician_wake(s, ANNOUNCEMENT_POLL_MS);
+        if (own_watch_is_running(&i->announcement) && s->life != LIFE_CLOSED)
+            continue;
+        const enum err e = s->life == LIFE_CLOSED
+                               ? ERR_REFUSED
+                               : requests_announce(s, i->merge.result.times, false);
+        if (e == ERR_OK) {
+            own_watch_begin(s, &i->announcement, own_receipt_of_last(s), on_announced);
             continue;
         }
+        own_watch_cancel(&i->announcement);
         list_remove(node);
-        end_import(s, i,
-                   e == ERR_OK && server_own_publishes(s).lost >= i->announcement ? ERR_FULL : e);
+        end_import(s, i, e);
     }
 }
 

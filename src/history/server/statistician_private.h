@@ -150,7 +150,7 @@ void merge_free(struct merge *m);
 struct conn *requests_find_client(struct server *s, uint64_t handle);
 /* Has the peers fetch the rows of these times.  With `are_points`, only version 0.3.0 does. */
 MUST_USE enum err requests_announce(struct server *s, struct span times, bool are_points);
-/* Answers the imports whose announcement is stored. */
+/* Announces the imports that are merged.  Each is answered when its announcement is stored. */
 void requests_continue(struct server *s);
 /* Repeats the announcement of imports that no peer had fetched before this broker started.  The
  * peers may have forgotten this broker in the meantime, and given up on those rows. */

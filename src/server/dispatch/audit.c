@@ -323,7 +323,7 @@ review_group(struct server *s, struct group *g, bool may_write)
     if (group_review(g, &review, &headers, &body) && may_write) {
         const struct publish_args args = publish_record_args(buf_str(&headers), buf_str(&body));
         if (server_publish_own(s, &args) == ERR_OK)
-            s->dispatch.groups->audits.written = server_own_publishes(s).taken;
+            s->dispatch.groups->audits.written = own_receipt_of_last(s);
     }
     buf_fini(&headers);
     buf_fini(&body);
@@ -353,8 +353,7 @@ review_groups(struct server *s, bool may_audit)
     size_t         at         = all->next_group;
     uint32_t       running    = may_audit ? count_running(s) : AUDITS_MAX;
     bool           needs_pass = false;
-    bool           may_write =
-        server_services(s)->can_store(s) && server_own_publishes(s).answered >= all->written;
+    bool may_write = server_services(s)->can_store(s) && !own_receipt_is_pending(s, all->written);
     for (uint32_t left = groups_count(gs); left > 0; left--) {
         struct group *g = groups_next(gs, &at);
         if (!g) {

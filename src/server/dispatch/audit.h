@@ -13,6 +13,7 @@
 #define SERVER_DISPATCH_AUDIT_H
 
 #include "core/groups/groups.h"
+#include "front/own_publish.h"
 
 struct reader;
 struct server;
@@ -28,10 +29,10 @@ struct audit_pace {
 };
 
 struct audits {
-    struct mono       review_at;
-    size_t            next_group; /* for groups_next(), so that the groups take turns */
-    uint64_t          written;    /* the last record of figures, among the own publishes */
-    struct audit_pace letters;
+    struct mono        review_at;
+    size_t             next_group; /* for groups_next(), so that the groups take turns */
+    struct own_receipt written;    /* the last record of figures */
+    struct audit_pace  letters;
 };
 
 /* Call this at the end of dispatch_turn(). */

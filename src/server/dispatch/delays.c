@@ -79,9 +79,9 @@ struct delay {
     size_t           heap_index; /* WAITING */
     struct list      in;
     struct mono      sent_at; /* DELETING: when the deletion was published */
-    /* Among the server's own publishes: the number of the deletion in DELETING, and in PUBLISHED
-     * that of the message if the deletion has to wait for it, or else 0. */
-    uint64_t               number;
+    /* In DELETING, that of the deletion.  In PUBLISHED, that of the message if the deletion has to
+     * wait for it. */
+    struct own_receipt     receipt;
     struct mark            original; /* its id in the cluster from which it was moved, or 0 */
     struct delayed_message message;  /* its topic lies behind this struct */
 };
@@ -498,14 +498,14 @@ delete_record(struct delays *all, struct delay *d)
 {
     char       key[KEY_BYTES];
     struct buf line;
-    if (server_own_publishes(all->server).answered < d->number)
+    if (dispatch_awaits(all->server, d->receipt))
         return;
-    if (d->number != 0 && server_own_publishes(all->server).lost >= d->number) {
+    if (own_receipt_has_loss(all->server, d->receipt)) {
         all->retry_at = mono_after(server_now(all->server), RETRY_MS);
         enter(all, d, DELAY_DUE);
         return;
     }
-    d->number = 0;
+    d->receipt = (struct own_receipt){0};
     buf_init(&line, 0);
     format_key(d->id, key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
@@ -514,7 +514,7 @@ delete_record(struct delays *all, struct delay *d)
     if (server_publish_own(all->server, &args) != ERR_BUSY) {
         enter(all, d, DELAY_DELETING);
         d->sent_at = server_now(all->server);
-        d->number  = server_own_publishes(all->server).taken;
+        d->receipt = own_receipt_of_last(all->server);
     }
     buf_fini(&line);
 }
@@ -548,7 +548,7 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
         return true;
     struct publish_args args        = {.topic = m.topic, .headers = m.headers, .body = m.body};
     bool                has_batches = server_services(all->server)->has_batches;
-    d->number                       = 0;
+    d->receipt                      = (struct own_receipt){0};
     mark_text(r->mark, id);
     const struct key key     = key_of(STR(""), str_of(id), args.topic, args.body);
     const char      *problem = sender_problem(all->server, strip_sender(&args.headers), args.topic);
@@ -583,7 +583,7 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
         return e == ERR_BUSY && has_batches;
     }
     if (!has_batches && server_stores(all->server, args.topic))
-        d->number = server_own_publishes(all->server).taken;
+        d->receipt = own_receipt_of_last(all->server);
     enter(all, d, DELAY_PUBLISHED);
     delete_record(all, d);
     return true;
@@ -727,7 +727,7 @@ delays_turn(struct server *s, bool may_publish)
          * disk is merely slow, because the new coordinator is waiting for its report. */
         if (d->state == DELAY_DELETING &&
             mono_since(server_now(s), d->sent_at) >= STORED_TIMEOUT_MS &&
-            (!all->may_publish || server_own_publishes(s).answered >= d->number))
+            (!all->may_publish || !own_receipt_is_pending(s, d->receipt)))
             enter(all, d, DELAY_DUE);
     }
     if (all->may_publish && !all->is_reading && mono_reached(server_now(s), all->retry_at))

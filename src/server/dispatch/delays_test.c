@@ -23,20 +23,19 @@
 enum { TICK_MS = 200, TEXT_BYTES = 256, ROUNDS = 50 };
 
 static struct {
-    struct server        server;
-    struct services      services;
-    struct mono          now, recovered_at;
-    enum err             publishes; /* the result of the server's own publishes */
-    bool                 is_slow;   /* no commit ends */
-    char                 key[TEXT_BYTES], body[TEXT_BYTES]; /* of the record */
-    uint32_t             wakes, reads, messages, ends;
-    struct own_publishes own;
-    records_found       *found; /* a read is under way */
-    void                *ctx;
-    bool                 is_anonymous;    /* the sender; otherwise it is user 7, "lamp" */
-    bool                 is_user_missing; /* user 7 */
-    bool                 lacks_users;     /* the broker could not read all of them */
-    const char          *denied;          /* the name of a user who may not publish; or NULL */
+    struct server   server;
+    struct services services;
+    struct mono     now, recovered_at;
+    enum err        publishes; /* the result of the server's own publishes */
+    bool            is_slow;   /* no commit ends */
+    char            key[TEXT_BYTES], body[TEXT_BYTES]; /* of the record */
+    uint32_t        wakes, reads, messages, ends;
+    records_found  *found; /* a read is under way */
+    void           *ctx;
+    bool            is_anonymous;    /* the sender; otherwise it is user 7, "lamp" */
+    bool            is_user_missing; /* user 7 */
+    bool            lacks_users;     /* the broker could not read all of them */
+    const char     *denied;          /* the name of a user who may not publish; or NULL */
 } lab;
 
 /* ---- stubs for the functions that delays.c calls ---- */
@@ -221,16 +220,16 @@ server_publish_own(UNUSED struct server *s, const struct publish_args *a)
 {
     if (lab.publishes != ERR_OK)
         return lab.publishes;
-    lab.own.taken++;
+    lab.server.own.taken++;
     lab.messages += !topic_is_internal(a->topic);
     lab.ends += topic_is_internal(a->topic);
     return ERR_OK;
 }
 
-struct own_publishes
-server_own_publishes(UNUSED const struct server *s)
+bool
+dispatch_awaits(struct server *s, struct own_receipt r)
 {
-    return lab.own;
+    return own_receipt_is_pending(s, r);
 }
 
 void
@@ -255,9 +254,9 @@ turn(void)
         lab.found            = NULL;
         found(lab.ctx, &set);
     }
-    if (lab.is_slow || lab.own.answered == lab.own.taken)
+    if (lab.is_slow || lab.server.own.answered == lab.server.own.taken)
         return;
-    lab.own.answered = lab.own.taken;
+    lab.server.own.answered = lab.server.own.taken;
     if (lab.ends > 0 && lab.body[0] != '\0') {
         memset(lab.body, 0, sizeof lab.body);
         tell();
@@ -337,7 +336,7 @@ a_record_stays_until_its_message_is_stored(void **state)
     lab.services.has_batches = false;
     lab.is_slow              = true;
     run(3000);
-    lab.own.lost = lab.own.answered = lab.own.taken;
+    lab.server.own.lost = lab.server.own.answered = lab.server.own.taken;
     run(TICK_MS);
     assert_int_equal(lab.messages, 1);
     run(2000);

@@ -56,6 +56,25 @@ dispatch_wake(struct server *s)
     loop_touch(s->loop);
 }
 
+static void
+on_own_outcome(struct server *s, struct own_watch *w, bool is_stored)
+{
+    (void)w, (void)is_stored;
+    dispatch_wake(s);
+}
+
+/* One watch serves all callers, because each of them asks again in the turn after it. */
+bool
+dispatch_awaits(struct server *s, struct own_receipt r)
+{
+    struct own_watch *watch = &s->dispatch.groups->watch;
+    if (!own_receipt_is_pending(s, r))
+        return false;
+    if (!own_watch_is_running(watch))
+        own_watch_begin(s, watch, r, on_own_outcome);
+    return true;
+}
+
 void
 dispatch_on_frame(struct server *s, const struct addr *from, struct str text)
 {
@@ -220,6 +239,7 @@ dispatch_close(struct server *s)
     if (!s->dispatch.groups)
         return;
     questions_close(s);
+    own_watch_cancel(&s->dispatch.groups->watch);
     buf_fini(&s->dispatch.groups->damaged);
     leftovers_fini(&s->dispatch.groups->leftovers);
     groups_free(s->dispatch.groups->groups);

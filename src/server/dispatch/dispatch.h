@@ -12,6 +12,7 @@
 #define SERVER_DISPATCH_DISPATCH_H
 
 #include "front/groups.h"
+#include "front/own_publish.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
 #include "server/services.h"
@@ -31,6 +32,8 @@ void dispatch_close(struct server *s);
  * off until the next call, but never twice in a row. The server calls it at the end of each turn of
  * the loop, and again while dispatch_has_work() is true. Do not call it from an effect of core. */
 void dispatch_turn(struct server *s);
+/* Returns true if the receipt has no outcome yet.  The dispatcher is then woken when it has one. */
+bool dispatch_awaits(struct server *s, struct own_receipt r);
 /* Marks that there is work, and makes sure that the loop calls dispatch_turn(). */
 void dispatch_wake(struct server *s);
 /* Drops the messages that the groups have cached, since some of them may have been deleted. */

@@ -15,6 +15,7 @@
 #define SERVER_DISPATCH_DISPATCH_PRIVATE_H
 
 #include "core/groups/groups_creations.h"
+#include "front/own_publish.h"
 #include "server/dispatch/audit.h"
 #include "server/dispatch/recent.h"
 #include "server/dispatch/dispatch.h"
@@ -40,11 +41,11 @@ enum reader_kind {
 
 /* A message that a GRANT or DEAD_LETTER reader has to fetch. */
 struct granted_msg {
-    struct mark mark;
-    uint64_t    lsn; /* position in this broker's log; 0: unknown */
-    uint32_t    attempt;
-    bool        is_found;
-    uint64_t    dead_number; /* as in struct reader, for this message's dead letter */
+    struct mark        mark;
+    uint64_t           lsn; /* position in this broker's log; 0: unknown */
+    uint32_t           attempt;
+    bool               is_found;
+    struct own_receipt letter; /* as in struct reader, for this message's dead letter */
 };
 
 struct reader {
@@ -64,9 +65,8 @@ struct reader {
     uint32_t            next;   /* all messages before this index of `wanted` have been found */
     struct mono         until;  /* GRANT, DEAD_LETTER: when the reader gives up */
     struct recent       recent; /* DISPATCH: the messages that it has just read */
-    /* DEAD_LETTER: the number of the last dead letter among the server's own publishes, while the
-     * reader waits for its outcome; otherwise 0. */
-    uint64_t dead_number;
+    /* DEAD_LETTER: the last dead letter, while the reader waits for its outcome; otherwise zero. */
+    struct own_receipt letter;
 
     struct audit_pace pace; /* DISPATCH */
     struct vector firsts; /* BACKLOG, RECOUNT, LETTERS: the first counted message of each stream */
@@ -80,11 +80,10 @@ reader_is_of_audit(const struct reader *r)
     return r->kind >= READER_PROBE;
 }
 
-/* The definitions that group_starts.c has published, by their numbers among the server's own
- * publishes. */
+/* The definitions that group_starts.c has published. */
 struct start_corrections {
-    bool     is_published; /* every group with a start record has the definition that it needs */
-    uint64_t first, last;
+    bool is_published; /* every group with a start record has the definition that it needs */
+    struct own_receipt receipt;
 };
 
 struct dispatch {
@@ -99,19 +98,20 @@ struct dispatch {
     bool                  has_ticked; /* since the last search for stale readers */
     /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
      * and start to write them to disk. It never skips two turns in a row. */
-    bool              has_yielded;
-    uint64_t          take_serial; /* serial of the newest pending take or own worker */
-    struct list       own_workers;
-    struct questions  questions;
-    struct leftovers  leftovers;
-    struct audits     audits;
-    struct loop_timer restate_timer;
-    uint64_t          restated; /* number of the last restated definition among the own publishes */
-    enum err          publish_error; /* of the last record that dispatch_publisher() was given */
-    uint32_t          search_count;  /* see server_begin_job_search() */
-    bool              has_exclusive_search;
-    size_t            recent_bytes; /* bytes in the `recent` caches of all readers */
-    struct buf        damaged; /* the keys and bodies of the records that the start found damaged */
+    bool               has_yielded;
+    uint64_t           take_serial; /* serial of the newest pending take or own worker */
+    struct list        own_workers;
+    struct questions   questions;
+    struct leftovers   leftovers;
+    struct audits      audits;
+    struct loop_timer  restate_timer;
+    struct own_receipt restated;      /* the last restated definition */
+    struct own_watch   watch;         /* see dispatch_awaits() */
+    enum err           publish_error; /* of the last record that dispatch_publisher() was given */
+    uint32_t           search_count;  /* see server_begin_job_search() */
+    bool               has_exclusive_search;
+    size_t             recent_bytes; /* bytes in the `recent` caches of all readers */
+    struct buf damaged; /* the keys and bodies of the records that the start found damaged */
 };
 
 /* ---- group_records.c ---- */

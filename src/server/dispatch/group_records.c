@@ -65,7 +65,7 @@ dispatch_on_record(struct server *s, const struct record *r)
 static bool
 is_write_due(const struct server *s, struct group *g)
 {
-    group_note_losses(g, server_own_publishes(s).lost);
+    group_note_losses(g, own_publishes_loss_mark(s));
     return group_is_write_due(g, server_now(s));
 }
 
@@ -316,14 +316,13 @@ restate_definitions(void *server)
     struct group_definition same;
     size_t                  at        = 0;
     bool                    may_write = server_may_group(s) && server_has_caught_up(s) &&
-                     server_services(s)->can_store(s) &&
-                     server_own_publishes(s).answered >= h->restated;
+                     server_services(s)->can_store(s) && !own_receipt_is_pending(s, h->restated);
     for (const struct group *g; (g = groups_next_to_restate(h->groups, &at, &same));) {
         loop_timer_set(s->loop, &h->restate_timer, mono_after(server_now(s), RESTATE_RETRY_MS));
         if (!may_write || write_settings(s, &same) != ERR_OK ||
             dispatch_define_group(s, &same) != ERR_OK)
             return;
-        h->restated = server_own_publishes(s).taken;
+        h->restated = own_receipt_of_last(s);
         if (group_is_stored_outranked(g) &&
             (!group_is_outranked_by_rewind(g) || server_find_known_older_member(s, RELEASE_0_5_0)))
             tracef(TRACE_WARN,

@@ -59,12 +59,12 @@ correct_start(struct server *s, struct group *g)
 bool
 group_starts_settle(struct server *s)
 {
-    struct start_corrections *last      = &s->dispatch.groups->starts;
-    struct own_publishes      own       = server_own_publishes(s);
-    bool                      is_due    = start_may_settle(s) && own.answered >= last->last;
-    bool                      is_stored = last->is_published && own.lost < last->first;
-    bool                      must_wait = false, is_published = true;
-    uint64_t                  id;
+    struct start_corrections *last    = &s->dispatch.groups->starts;
+    struct own_receipt        receipt = own_receipt_open(s);
+    bool                      is_due  = start_may_settle(s) && !dispatch_awaits(s, last->receipt);
+    bool     is_stored = last->is_published && !own_receipt_has_loss(s, last->receipt);
+    bool     must_wait = false, is_published = true;
+    uint64_t id;
     for (struct list *node = NULL; start_next_open(s, &node, &id);) {
         struct group *g = groups_find_by_id(server_groups(s), id);
         if (!g)
@@ -75,8 +75,10 @@ group_starts_settle(struct server *s)
             is_published &= correct_start(s, g) == ERR_OK;
         must_wait |= start_must_wait(s, id);
     }
+    own_receipt_extend(s, &receipt);
     if (is_due)
-        *last = (struct start_corrections){is_published && must_wait, own.taken + 1,
-                                           server_own_publishes(s).taken};
+        *last = (struct start_corrections){is_published && must_wait, receipt};
+    if (is_due && own_receipt_count(receipt) > 0)
+        (void)dispatch_awaits(s, receipt);
     return must_wait;
 }

@@ -206,11 +206,11 @@ move_to_dead_letters(struct server *s, struct reader *r, struct granted_msg *w,
         settle_message(s, r, w->mark, GROUP_DONE);
         return;
     }
-    group_note_losses(g, server_own_publishes(s).lost);
+    group_note_losses(g, own_publishes_loss_mark(s));
     enum err err = dispatch_publish_dead_letter(s, group_name(g), group_generation(g), e,
                                                 group_failure_reason(g, w->mark), w->attempt);
     if (err == ERR_OK && !server_services(s)->has_batches)
-        r->dead_number = w->dead_number = server_own_publishes(s).taken;
+        r->letter = w->letter = own_receipt_of_last(s);
     else if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
         settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DEAD : GROUP_BACK);
 }
@@ -218,15 +218,15 @@ move_to_dead_letters(struct server *s, struct reader *r, struct granted_msg *w,
 static void
 await_dead_letters(struct server *s, struct reader *r)
 {
-    struct own_publishes own = server_own_publishes(s);
-    if (own.answered < r->dead_number)
+    if (dispatch_awaits(s, r->letter))
         return;
     for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++) {
-        if (own.lost < w->dead_number && has_lease(groups_by_id(server_groups(s), r->group), r, w))
+        if (own_receipt_count(w->letter) > 0 && !own_receipt_has_loss(s, w->letter) &&
+            has_lease(groups_by_id(server_groups(s), r->group), r, w))
             settle_message(s, r, w->mark, GROUP_DONE);
-        w->dead_number = 0;
+        w->letter = (struct own_receipt){0};
     }
-    r->dead_number = 0;
+    r->letter = (struct own_receipt){0};
 }
 
 static void
@@ -351,9 +351,9 @@ grant_read(struct server *s, struct reader *r)
         drop_passed_messages(s, r);
     if (is_take_full(s, r))
         grant_give_back(s, r);
-    if (r->dead_number != 0)
+    if (own_receipt_count(r->letter) > 0)
         await_dead_letters(s, r);
-    if (r->left == 0 && r->dead_number == 0)
+    if (r->left == 0 && own_receipt_count(r->letter) == 0)
         reader_end(s, r);
 }
 

@@ -39,9 +39,8 @@ server_review_disk(struct server *s)
     const bool           gave_way = watch->gives_way;
     disk_watch_choose(watch, hangs ? broker_standby(b, server_now(s)) : STANDBY_NONE,
                       s->config->disk_timeout);
-    const struct store_writes  writes = store_writes(s->embedded->store);
-    const struct own_publishes own    = server_own_publishes(s);
-    bool has_changed                  = disk_watch_note_publishes(watch, own.taken, own.answered);
+    const struct store_writes writes = store_writes(s->embedded->store);
+    bool has_changed = disk_watch_note_publishes(watch, s->own.taken, s->own.answered);
     has_changed |= sync_watch_on_second(&s->embedded->sync_watch, writes.wal_syncs,
                                         writes.wal_sync_ms, hangs ? 0 : watch->stuck_ms);
     if (has_changed || watch->gives_way != gave_way ||

@@ -46,9 +46,9 @@ answer_one(struct server *s, struct asker who, const struct outcome *o)
 {
     struct conn *c = pool_find(&s->conns.pool, who.conn);
     if (who.conn == 0 && !o->live) {
-        s->counters.own_answered++;
+        s->own.answered++;
         if (o->err != ERR_OK)
-            s->counters.own_lost = s->counters.own_answered;
+            s->own.lost = s->own.answered;
     }
     if (!c)
         mqtt_server_on_late_answer(s->mqtt, who.ref, o->err);

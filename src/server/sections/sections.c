@@ -64,7 +64,6 @@ find_or_add_record(struct server *s, enum section_record_kind kind, uint64_t id)
     r->id   = id;
     buf_init(&r->body, 0);
     list_init(&r->unpublished);
-    list_init(&r->unanswered);
     map_add(&s->sections->by_id[kind], id, r);
     list_push_back(&s->sections->records[kind], &r->link);
     return r;
@@ -74,6 +73,7 @@ static void
 free_record(struct section_record *r)
 {
     list_remove(&r->link);
+    own_watch_cancel(&r->watch);
     buf_fini(&r->body);
     map_fini(&r->by_label);
     mem_free(r);
@@ -259,6 +259,17 @@ sections_put(struct server *s, enum section_record_kind kind, uint64_t id, struc
     queue_record(s, r);
 }
 
+static void
+on_record_outcome(struct server *s, struct own_watch *w, bool is_stored)
+{
+    struct section_record *r = LIST_OF(w, struct section_record, watch);
+    if (is_stored)
+        return;
+    r->is_urgent = true;
+    queue_record(s, r);
+    server_timer(s, &s->sections->retry, mono_after(server_now(s), RETRY_MS));
+}
+
 /* Counts *room down.  Returns MORE if that does not suffice, or the error of the log. */
 static enum err
 publish_records(struct server *s, size_t *room)
@@ -285,11 +296,10 @@ publish_records(struct server *s, size_t *room)
         /* The record will get a later stamp than every record that this broker has seen. */
         r->lamport   = server_broker(s) ? broker_clock(server_broker(s)) : server_stamp(s);
         r->stream    = UINT64_MAX;
-        r->number    = server_own_publishes(s).taken;
         r->is_urgent = false;
         (*room)--;
         list_remove(node);
-        list_move_back(&s->sections->unanswered, &r->unanswered);
+        own_watch_begin(s, &r->watch, own_receipt_of_last(s), on_record_outcome);
     }
     return ERR_OK;
 }
@@ -316,21 +326,8 @@ sections_flush_portion(struct server *s)
 static void
 on_retry(void *ctx)
 {
-    struct server       *s   = ctx;
-    struct own_publishes own = server_own_publishes(s);
-    LIST_EACH(node, &s->sections->unanswered)
-    {
-        struct section_record *r = LIST_OF(node, struct section_record, unanswered);
-        if (r->number != 0 && own.lost >= r->number) {
-            r->is_urgent = true;
-            queue_record(s, r);
-        }
-        if (own.answered >= r->number) {
-            r->number = 0;
-            list_remove(node);
-        }
-    }
-    if (!list_is_empty(&s->sections->unanswered) || !list_is_empty(&s->sections->unpublished))
+    struct server *s = ctx;
+    if (!list_is_empty(&s->sections->unpublished))
         server_timer(s, &s->sections->retry, mono_after(server_now(s), RETRY_MS));
     sections_flush_portion(s);
 }
@@ -372,7 +369,7 @@ forget_deleted_partners(struct server *s)
     LIST_EACH(node, &s->sections->records[SECTION_BROKER])
     {
         struct section_record *r = RECORD_OF(node);
-        if (r->body.n == 0 && list_is_empty(&r->unanswered) && list_is_empty(&r->unpublished) &&
+        if (r->body.n == 0 && !own_watch_is_running(&r->watch) && list_is_empty(&r->unpublished) &&
             r->id != sections_own_id(s)) {
             map_remove(&s->sections->by_id[SECTION_BROKER], r->id, r);
             free_record(r);
@@ -461,7 +458,6 @@ sections_open(struct server *s)
     for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++)
         list_init(&all->records[kind]);
     list_init(&all->unpublished);
-    list_init(&all->unanswered);
     list_init(&all->runners);
     list_init(&all->damaged);
     all->retry    = (struct loop_timer){.fire = on_retry, .ctx = s};

@@ -32,6 +32,7 @@
 #include "base/map.h"
 #include "core/types/types_record.h"
 #include "front/lifecycle.h"
+#include "front/own_publish.h"
 #include "io/loop.h"
 
 #define SECTION_RECORDS "section/"
@@ -59,22 +60,21 @@ enum section_record_kind {
 struct section_record {
     struct list link;        /* in sections.records */
     struct list unpublished; /* in sections.unpublished */
-    struct list unanswered;  /* in sections.unanswered, while `number` is set */
     uint64_t    id;
     struct buf  body;     /* empty: the record is deleted */
     struct map  by_label; /* runner.c indexes `body` here; each change empties it */
     /* The place of `body` among the writes of all brokers. */
-    uint64_t    lamport, stream;
-    uint64_t    number; /* among the server's own publishes, until that is answered; or 0 */
-    struct mono stored_at;
-    bool        is_urgent;
+    uint64_t         lamport, stream;
+    struct own_watch watch; /* for the last publish of `body` */
+    struct mono      stored_at;
+    bool             is_urgent;
     bool is_merged; /* `body` has more than the stored record, and waits until the past has arrived
                      */
     enum section_record_kind kind;
 };
 
 struct sections {
-    struct list records[SECTION_RECORD_KINDS], unpublished, unanswered;
+    struct list records[SECTION_RECORD_KINDS], unpublished;
     struct map  by_id[SECTION_RECORD_KINDS];
     struct list runners;
     struct buf  start_origins; /* the hash64() of each origin that has had a SECTION_START record */

@@ -140,7 +140,7 @@ static uint64_t
 find_accepting_stream(const struct server *s)
 {
     const struct journal *j = broker_journal(server_broker(s));
-    for (uint32_t i = 0; s->counters.publishes > s->counters.own_taken && i < j->visible.count; i++)
+    for (uint32_t i = 0; s->counters.publishes > s->own.taken && i < j->visible.count; i++)
         if (journal_find(j, j->visible.at[i].stream)->live)
             return j->visible.at[i].stream;
     return 0;

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/json.h"
+#include "front/own_publish.h"
 #include "front/take.h"
 #include "server/sections/announcements.h"
 #include "sim/whole/scenarios/kit.h"
@@ -92,11 +93,11 @@ SCENARIO(the_records_of_many_sections_are_published_in_portions)
     buf_append(&sections, STR("\0"));
     start_cluster(1);
     world_run_for(5000);
-    uint64_t before = server_own_publishes(machine_server(A)).taken;
+    uint64_t before = own_receipt_of_last(machine_server(A)).last;
     machine_set_sections(A, (const char *)sections.p);
     machine_reload(A);
     world_run_for(5);
-    expect_number(server_own_publishes(machine_server(A)).taken - before, 128);
+    expect_number(own_receipt_of_last(machine_server(A)).last - before, 128);
     stop_broker(A);
     expect_text(count_positions(A), "300");
     buf_fini(&sections);

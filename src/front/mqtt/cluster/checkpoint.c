@@ -420,14 +420,13 @@ mqtt_position_tick(struct mqtt_session *s, uint64_t limit)
 static uint64_t
 check_due(struct mqtt_server *mqtt, uint64_t limit)
 {
-    uint64_t stored = server_own_publishes(mqtt->server).answered;
     LIST_EACH(at, &mqtt->checkpoint->due)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
         if (s->position.state == POSITION_DUE && !mqtt_is_lent(s))
             mqtt_records_mark_outdated(s); /* it was pinned while the cluster had no other broker */
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
-            stored >= s->record_publish_count)
+            !own_receipt_is_pending(mqtt->server, s->record_receipt))
             s->position.record_end_lsn = server_lsn(mqtt->server);
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn > 0 &&
             limit >= s->position.record_end_lsn) {

@@ -138,8 +138,8 @@ publish_session(struct mqtt_server *mqtt, struct mqtt_session *s)
         image.flags |= SESSION_MOVED;
     image.process = server_nonce(mqtt->server);
     image_put_record(body, &image);
-    s->has_record           = mqtt_records_publish(mqtt, buf_str(line), buf_str(body));
-    s->record_publish_count = server_own_publishes(mqtt->server).taken;
+    s->has_record     = mqtt_records_publish(mqtt, buf_str(line), buf_str(body));
+    s->record_receipt = own_receipt_of_last(mqtt->server);
     if (s->has_record)
         mqtt_position_on_written(s);
     return s->has_record;
@@ -156,9 +156,9 @@ publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct su
     image_put_subscription_record(body, &image);
     if (!mqtt_records_publish(mqtt, buf_str(line), buf_str(body)))
         return false;
-    s->record_publish_count = server_own_publishes(mqtt->server).taken;
-    w->has_record           = true;
-    w->is_record_stale      = false;
+    s->record_receipt  = own_receipt_of_last(mqtt->server);
+    w->has_record      = true;
+    w->is_record_stale = false;
     return true;
 }
 
@@ -193,8 +193,7 @@ refill_budget(struct mqtt_server *mqtt)
 {
     struct mqtt_records *p   = mqtt->records;
     struct mono          now = server_now(mqtt->server);
-    struct own_publishes own = server_own_publishes(mqtt->server);
-    if (mono_reached(now, p->refill_at) && own.taken - own.answered < AT_ONCE) {
+    if (mono_reached(now, p->refill_at) && own_publishes_backlog(mqtt->server) < AT_ONCE) {
         p->budget    = AT_ONCE;
         p->refill_at = mono_after(now, MQTT_PACE_MS);
     }
@@ -556,7 +555,7 @@ republish_lost(struct mqtt_server *mqtt)
     cancel_stale_deletions(mqtt);
     mqtt_records_schedule(mqtt);
     SESSIONS_EACH (s, mqtt) {
-        if (mqtt_is_lent(s) || s->record_publish_count <= p->answered_at_tick)
+        if (mqtt_is_lent(s) || !own_receipts_overlap(s->record_receipt, p->since_tick))
             continue;
         forget_subscription_records(s);
         mqtt_position_on_lost(s);
@@ -567,12 +566,11 @@ republish_lost(struct mqtt_server *mqtt)
 void
 mqtt_records_tick(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p   = mqtt->records;
-    struct own_publishes own = server_own_publishes(mqtt->server);
-    if (own.lost > p->answered_at_tick)
+    struct mqtt_records *p = mqtt->records;
+    if (own_receipt_has_loss(mqtt->server, p->since_tick))
         republish_lost(mqtt);
-    p->answered_at_tick = own.answered;
-    bool has_many_ends  = p->ended_ids.count + p->earlier_ended_ids.count > ENDED_IDS_KEPT;
+    p->since_tick      = own_receipt_of_rest(mqtt->server);
+    bool has_many_ends = p->ended_ids.count + p->earlier_ended_ids.count > ENDED_IDS_KEPT;
     if ((p->published.n == 0 && !has_many_ends) || ++p->ticks < PUBLISHED_TICKS)
         return;
     for (size_t at = 0; at < p->published_old_bytes;) {

@@ -40,6 +40,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "front/front.h"
+#include "front/own_publish.h"
 
 struct mqtt_server;
 struct mqtt_session;
@@ -68,9 +69,9 @@ struct mqtt_records {
     struct mono       refill_at; /* time at which `budget` is refilled */
     enum err          last_err;  /* result of the last attempt to publish a record */
     uint32_t          budget;    /* number of records that may be written until then */
-    /* The value of server_own_publishes().answered (front/take.h) at the last tick.  If a publish
-     * with a higher number is lost, the next tick schedules records again. */
-    uint64_t answered_at_tick;
+    /* The publishes that had no outcome at the last tick, and all later ones.  If one is lost, the
+     * next tick schedules records again. */
+    struct own_receipt since_tick;
     /* Indexed by the client's hash: until this time, other brokers may not have received the
      * deletion of the client's records. */
     struct mono   end_is_recent_until[RECENT_ENDS];

@@ -152,7 +152,7 @@ mqtt_server_save_all(struct mqtt_server *mqtt)
     mqtt->saver->is_stopping = true;
     if (mqtt->saver->has_failed) /* the timer that would repeat this batch no longer runs */
         mqtt_save_write_batch(mqtt);
-    mqtt_states_turn(mqtt);
+    own_watches_settle(mqtt->server);
     gather_batch(mqtt);
     mqtt_save_write_last_batch(mqtt);
 }

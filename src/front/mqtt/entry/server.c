@@ -41,7 +41,6 @@ publish_records(void *ctx)
 void
 mqtt_server_turn(struct mqtt_server *mqtt)
 {
-    mqtt_states_turn(mqtt);
     mqtt_copies_turn(mqtt);
 }
 
@@ -145,6 +144,7 @@ mqtt_server_new(struct server *s)
     mqtt->saver->timer       = (struct loop_timer){.fire = mqtt_batch_write, .ctx = mqtt};
     mqtt->records->timer     = (struct loop_timer){.fire = publish_records, .ctx = mqtt};
     list_init(&mqtt->records->due);
+    mqtt->records->since_tick = own_receipt_of_rest(mqtt->server);
     list_init(&mqtt->checkpoint->due);
     mqtt_saver_init(mqtt);
     mqtt_sys_init(mqtt);

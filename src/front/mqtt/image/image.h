@@ -23,6 +23,7 @@
 #include "core/types/types_record.h"
 #include "core/types/types_take.h"
 #include "front/mqtt/flight.h"
+#include "front/own_publish.h"
 
 /* The Session Expiry Interval of a session that never expires. */
 #define MQTT_NEVER_ENDS UINT32_MAX
@@ -104,7 +105,7 @@ struct stored_will {
     struct mono outranked_at;
     uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */
     uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */
-    uint64_t record_publish_count; /* the number of the record in struct own_publishes */
+    struct own_receipt record_receipt;
 };
 
 /* Where a subscription continues with its retained messages.  Without a filter, each pending

@@ -21,6 +21,7 @@
 #include "codec/mqtt.h"
 #include "front/front.h"
 #include "front/lifecycle.h"
+#include "front/own_publish.h"
 #include "front/session_store.h"
 
 struct mqtt_conn;
@@ -93,7 +94,7 @@ struct client_claim {
     struct {
         struct stored_will *message;
         uint64_t            connection; /* see struct claim_extras */
-        uint64_t            number;     /* among the broker's own publishes */
+        struct own_receipt  receipt;    /* zero until a publish is accepted */
         bool                needs_retry;
         bool                lacks_room; /* the latest attempt to publish a will ended with FULL */
     } will;

@@ -190,12 +190,11 @@ bool
 share_stored_flush(struct mqtt_share *s)
 {
     struct share_stored *stored = &s->stored;
-    struct own_publishes own    = server_own_publishes(s->server);
     struct buf           body   = {0};
-    if (own.answered < stored->number)
+    if (own_receipt_is_pending(s->server, stored->receipt))
         return false;
-    stored->is_outdated |= stored->number != 0 && own.lost >= stored->number;
-    stored->number = 0;
+    stored->is_outdated |= own_receipt_has_loss(s->server, stored->receipt);
+    stored->receipt = (struct own_receipt){0};
     if (!stored->is_outdated || s->life.state == SHARE_UNKNOWN)
         return true;
     share_update_progress(s);
@@ -210,7 +209,7 @@ share_stored_flush(struct mqtt_share *s)
     }
     if (publish_record(s, NULL, buf_str(&body))) {
         stored->is_outdated = false;
-        stored->number      = server_own_publishes(s->server).taken;
+        stored->receipt     = own_receipt_of_last(s->server);
     }
     buf_fini(&body);
     return false;

@@ -19,6 +19,7 @@
 
 #include "base/list.h"
 #include "core/types/types_record.h"
+#include "front/own_publish.h"
 #include "front/partners.h"
 
 struct mqtt_server;
@@ -26,10 +27,10 @@ struct mqtt_session;
 struct mqtt_share;
 
 struct share_stored {
-    struct list members; /* the persistent members at all brokers, connected or not */
-    uint64_t    life_id; /* of the life in the record; 0: there is no record */
-    uint64_t    number;  /* of the last write among the server's own publishes, until its answer */
-    bool        is_outdated;
+    struct list        members; /* the persistent members at all brokers, connected or not */
+    uint64_t           life_id; /* of the life in the record; 0: there is no record */
+    struct own_receipt receipt; /* of the last write, until its outcome */
+    bool               is_outdated;
 };
 
 /* Returns true if `member` may join the share now.  Otherwise it has started what is missing, and

@@ -20,7 +20,6 @@ enum { REQUEST_BYTES_AT_ONCE = 64 << 10, ANSWER_BYTES_MAX = 1 << 20 };
 enum {
     CHANGE_BYTES_MAX = 8 << 20, /* further changes wait for the broker's own disk */
     OVERDUE_TICKS    = 3,
-    COMMIT_POLL_MS   = 100,
 };
 
 struct change {
@@ -31,17 +30,18 @@ struct proxy_state {
     /* Each struct change that may not be stored.  Positions count all bytes since the start. */
     struct buf changes;
     uint64_t   first_at;
-    /* The changes before `published_at` are stored once that many own publishes are answered. */
-    uint64_t published_at, publish_count;
-    uint32_t waited_ticks;
+    /* The changes before `published_at` are stored once `receipt` has its outcome. */
+    uint64_t           published_at;
+    struct own_receipt receipt;
+    uint32_t           waited_ticks;
 
     /* As a proxy, the broker writes the records of one frame at a time. */
     struct buf answers; /* each struct answer that is yet to be sent */
     struct {
-        struct addr from;
-        uint64_t    end_at; /* the sender's position; 0: there is no job */
-        struct buf  rest;
-        uint64_t    lost_before, publish_count;
+        struct addr      from;
+        uint64_t         end_at; /* the sender's position; 0: there is no job */
+        struct buf       rest;
+        struct own_watch watch;
     } job;
 };
 
@@ -71,6 +71,7 @@ will_proxy_free(struct proxy_state *p)
     buf_fini(&p->changes);
     buf_fini(&p->answers);
     buf_fini(&p->job.rest);
+    own_watch_cancel(&p->job.watch);
     mem_free(p);
 }
 
@@ -136,18 +137,17 @@ send_changes(struct mqtt_server *mqtt, const struct addr *to)
 void
 will_proxy_tick(struct mqtt_server *mqtt)
 {
-    struct proxy_state        *p   = mqtt->states->proxy;
-    const struct own_publishes own = server_own_publishes(mqtt->server);
-    struct cluster_view        view;
+    struct proxy_state *p = mqtt->states->proxy;
+    struct cluster_view view;
     if (p->changes.n == 0)
         return;
     server_cluster(mqtt->server, &view);
-    if (view.disk_works && own.answered >= p->publish_count) {
+    if (view.disk_works && !own_receipt_is_pending(mqtt->server, p->receipt)) {
         forget_changes(p, p->published_at);
         if (list_is_empty(&mqtt->wills->due) && mqtt->records->deletions.n == 0)
             p->published_at = p->first_at + p->changes.n;
-        p->publish_count = own.taken;
-        p->waited_ticks  = 0;
+        p->receipt      = own_receipt_of_last(mqtt->server);
+        p->waited_ticks = 0;
         return;
     }
     if ((view.disk_works && ++p->waited_ticks < OVERDUE_TICKS) || !mqtt_wills_are_current(mqtt) ||
@@ -170,35 +170,38 @@ on_records(struct mqtt_server *mqtt, const struct addr *from, uint64_t end_at, s
     struct proxy_state *p = mqtt->states->proxy;
     if (p->job.end_at != 0 || end_at == 0 || !server_may_promise(mqtt->server))
         return;
-    p->job.from        = *from;
-    p->job.end_at      = end_at;
-    p->job.lost_before = server_own_publishes(mqtt->server).lost;
+    p->job.from   = *from;
+    p->job.end_at = end_at;
     render(&p->job.rest, text);
     mqtt_timer_within(mqtt->server, &mqtt->states->timer, 0);
 }
 
 /* A job that fails gets no answer, and the sender repeats it with the state of that time. */
 static void
-continue_job(struct mqtt_server *mqtt, struct proxy_state *p)
+on_job_outcome(struct server *s, struct own_watch *w, bool is_stored)
 {
+    struct proxy_state *p     = LIST_OF(w, struct proxy_state, job.watch);
+    struct buf          frame = {0};
+    begin_frame(&frame, TYPE_RECORDS_STORED, p->job.end_at);
+    if (is_stored)
+        server_send_share_frame(s, &p->job.from, buf_str(&frame));
+    buf_fini(&frame);
+    p->job.end_at = 0;
+}
+
+static void
+run_job(struct mqtt_server *mqtt, struct proxy_state *p)
+{
+    struct own_receipt receipt = own_receipt_open(mqtt->server);
     for (struct str rest = buf_str(&p->job.rest); rest.n > 0 && p->job.end_at != 0;) {
         uint64_t client = mqtt_field_get(&rest), id = mqtt_field_get(&rest);
         if (id == 0 || !mqtt_wills_put_record(mqtt, client, id, mqtt_field_get_text(&rest)))
             p->job.end_at = 0;
-        p->job.publish_count = server_own_publishes(mqtt->server).taken;
     }
     buf_clear_free(&p->job.rest);
-    const struct own_publishes own = server_own_publishes(mqtt->server);
-    if (own.answered < p->job.publish_count) {
-        mqtt_timer_within(mqtt->server, &mqtt->states->timer, COMMIT_POLL_MS);
-        return;
-    }
-    struct buf frame = {0};
-    begin_frame(&frame, TYPE_RECORDS_STORED, p->job.end_at);
-    if (p->job.end_at != 0 && own.lost == p->job.lost_before)
-        server_send_share_frame(mqtt->server, &p->job.from, buf_str(&frame));
-    buf_fini(&frame);
-    p->job.end_at = 0;
+    own_receipt_extend(mqtt->server, &receipt);
+    if (p->job.end_at != 0)
+        own_watch_begin(mqtt->server, &p->job.watch, receipt, on_job_outcome);
 }
 
 /* ---- wills ---- */
@@ -208,8 +211,9 @@ will_proxy_begin(struct mqtt_server *mqtt)
 {
     struct buf         *answers = &mqtt->states->proxy->answers, frame = {0};
     struct cluster_view view;
-    if (mqtt->states->proxy->job.end_at != 0)
-        continue_job(mqtt, mqtt->states->proxy);
+    if (mqtt->states->proxy->job.end_at != 0 &&
+        !own_watch_is_running(&mqtt->states->proxy->job.watch))
+        run_job(mqtt, mqtt->states->proxy);
     for (struct answer a; answers->n > 0; buf_consume(answers, sizeof a)) {
         memcpy(&a, buf_str(answers).p, sizeof a);
         begin_frame(&frame, TYPE_STORED, a.rank);

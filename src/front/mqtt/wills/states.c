@@ -46,11 +46,11 @@ struct device_state {
     bool        is_contradicted;
     bool        is_reading; /* a read is running, and no message has come since it began */
 
-    struct last_word *word;          /* or NULL */
-    uint64_t          publish_count; /* in `storing`: the number in struct own_publishes */
-    struct mono       changed_at;    /* the last stored message, or the last attempt at a repair */
+    struct last_word *word;       /* or NULL */
+    struct own_watch  storing;    /* runs while its repair or will is not on disk yet */
+    struct mono       changed_at; /* the last stored message, or the last attempt at a repair */
     struct mono       touched_at;
-    struct list       in_all, in_due, in_storing;
+    struct list       in_all, in_due;
 };
 
 /* ---- the table ---- */
@@ -174,7 +174,7 @@ forget_device(struct mqtt_server *mqtt, struct device_state *d)
         map_remove(&mqtt->states->by_topic, d->topic_key, d);
     list_remove(&d->in_all);
     list_remove(&d->in_due);
-    list_remove(&d->in_storing);
+    own_watch_cancel(&d->storing);
     buf_fini(&d->topic);
     mem_free(d);
 }
@@ -190,7 +190,6 @@ touch_device(struct mqtt_server *mqtt, uint64_t key, uint64_t client, struct str
         *d = (struct device_state){.key = key, .client = client, .topic_key = key ^ client};
         list_init(&d->in_all);
         list_init(&d->in_due);
-        list_init(&d->in_storing);
         map_add(&all->by_key, key, d);
         all->bytes += sizeof *d;
     }
@@ -296,10 +295,28 @@ mqtt_state_keep_word(struct mqtt_session *s, const struct stored_will *message,
 }
 
 static void
+on_outcome(struct server *server, struct own_watch *watch, bool is_stored)
+{
+    struct mqtt_server  *mqtt = server_mqtt(server);
+    struct device_state *d    = LIST_OF(watch, struct device_state, storing);
+    struct last_word    *w    = d->word;
+    d->is_contradicted |= !is_stored && !w && d->rank != 0;
+    wake_device(mqtt, d);
+    struct mqtt_session *s = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
+    if (!is_stored && !w && s && s->conn)
+        mqtt_birth_repair(s, false);
+    if (!w)
+        return;
+    if (is_stored && w->state == WORD_SAID)
+        w->record_id = 0;
+    set_word_state(mqtt, w, is_stored ? w->state : WORD_DUE);
+    release_will_row(mqtt, w);
+}
+
+static void
 await_commit(struct mqtt_server *mqtt, struct device_state *d)
 {
-    d->publish_count = server_own_publishes(mqtt->server).taken;
-    list_move_back(&mqtt->states->storing, &d->in_storing);
+    own_watch_begin(mqtt->server, &d->storing, own_receipt_of_last(mqtt->server), on_outcome);
     wake_device(mqtt, d); /* the commit may hang */
 }
 
@@ -336,7 +353,7 @@ mqtt_state_on_will(struct mqtt_server *mqtt, struct str client, const struct sto
 static bool
 is_word_owed(const struct last_word *w)
 {
-    return w->state == WORD_DUE || !list_is_empty(&w->device->in_storing);
+    return w->state == WORD_DUE || own_watch_is_running(&w->device->storing);
 }
 
 bool
@@ -362,34 +379,8 @@ mqtt_state_on_will_adopted(struct mqtt_server *mqtt, uint64_t client, uint64_t r
     struct last_word *w = mqtt_state_find_word(mqtt, client);
     if (!w || w->message->rank != rank)
         return;
-    list_remove(&w->device->in_storing);
+    own_watch_cancel(&w->device->storing);
     forget_word(mqtt, w);
-}
-
-void
-mqtt_states_turn(struct mqtt_server *mqtt)
-{
-    LIST_EACH(at, &mqtt->states->storing)
-    {
-        const struct own_publishes own = server_own_publishes(mqtt->server);
-        struct device_state       *d   = LIST_OF(at, struct device_state, in_storing);
-        struct last_word          *w   = d->word;
-        if (d->publish_count > own.answered)
-            return;
-        bool is_lost = own.lost != 0 && own.lost >= d->publish_count;
-        list_remove(at);
-        d->is_contradicted |= is_lost && !w && d->rank != 0;
-        wake_device(mqtt, d);
-        struct mqtt_session *s = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
-        if (is_lost && !w && s && s->conn)
-            mqtt_birth_repair(s, false);
-        if (!w)
-            continue;
-        if (!is_lost && w->state == WORD_SAID)
-            w->record_id = 0;
-        set_word_state(mqtt, w, is_lost ? WORD_DUE : w->state);
-        release_will_row(mqtt, w);
-    }
 }
 
 /* A later connection may never publish a state, so the last word stays true until it does.  But a
@@ -442,7 +433,7 @@ mqtt_states_tick(struct mqtt_server *mqtt)
             return;
         if (d->is_contradicted)
             end_contradiction(mqtt, d);
-        if (!list_is_empty(&d->in_due) || !list_is_empty(&d->in_storing))
+        if (!list_is_empty(&d->in_due) || own_watch_is_running(&d->storing))
             continue;
         forget_word(mqtt, d->word);
         list_move_back(&all->kept, at);
@@ -648,12 +639,13 @@ repair_device(struct mqtt_server *mqtt, struct device_state *d)
 {
     struct mqtt_session *s          = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
     struct mono          now        = server_now(mqtt->server);
-    uint64_t             taken      = server_own_publishes(mqtt->server).taken;
+    struct own_receipt   birth      = own_receipt_open(mqtt->server);
     bool                 is_settled = !s || !s->conn || mqtt_birth_settle(s);
     struct last_word    *w          = d->word;
-    if (!w && server_own_publishes(mqtt->server).taken > taken) /* the birth is being repeated */
+    own_receipt_extend(mqtt->server, &birth);
+    if (!w && own_receipt_count(birth) > 0) /* the birth is being repeated */
         await_commit(mqtt, d);
-    if (!list_is_empty(&d->in_storing) || d->is_reading ||
+    if (own_watch_is_running(&d->storing) || d->is_reading ||
         (w && w->state == WORD_HELD && mono_since(now, w->changed_at) < HOLD_MS))
         return false;
     bool is_doubted = d->is_contradicted && mono_since(now, d->changed_at) >= DOUBT_MS;
@@ -676,14 +668,15 @@ repair_device(struct mqtt_server *mqtt, struct device_state *d)
 static void
 repair_due(void *ctx)
 {
-    struct mqtt_server *mqtt  = ctx;
-    uint64_t            limit = server_own_publishes(mqtt->server).taken + REPAIRS_AT_ONCE;
-    struct will_proxy   proxy = will_proxy_begin(mqtt);
+    struct mqtt_server *mqtt    = ctx;
+    struct own_receipt  repairs = own_receipt_open(mqtt->server);
+    struct will_proxy   proxy   = will_proxy_begin(mqtt);
     LIST_EACH(at, &mqtt->states->due)
     {
         struct device_state *d = LIST_OF(at, struct device_state, in_due);
+        own_receipt_extend(mqtt->server, &repairs);
         if (!mqtt_wills_are_current(mqtt) || mqtt_wills_wait_after_stall(mqtt) ||
-            server_own_publishes(mqtt->server).taken >= limit)
+            own_receipt_count(repairs) >= REPAIRS_AT_ONCE)
             break;
         if (d->word && is_word_owed(d->word))
             will_proxy_request(mqtt, &proxy, d->word);
@@ -706,7 +699,6 @@ mqtt_states_init(struct mqtt_server *mqtt)
     list_init(&all->recent);
     list_init(&all->due);
     list_init(&all->kept);
-    list_init(&all->storing);
     all->proxy = will_proxy_new();
     all->timer = (struct loop_timer){.fire = repair_due, .ctx = mqtt};
 }
@@ -718,6 +710,7 @@ mqtt_states_fini(struct mqtt_server *mqtt)
     for (struct device_state *d; (d = map_next(&mqtt->states->by_key, &at));) {
         mem_free(d->word ? d->word->message : NULL);
         mem_free(d->word);
+        own_watch_cancel(&d->storing);
         buf_fini(&d->topic);
         mem_free(d);
     }

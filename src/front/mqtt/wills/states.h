@@ -47,7 +47,6 @@ struct mqtt_states {
     struct map          by_topic;     /* the device with the latest retained state, by its topic */
     struct list         recent, kept; /* the devices, by the time of their last message */
     struct list         due;          /* the devices that may need a repair */
-    struct list         storing;      /* the devices whose repairs or wills are not on disk yet */
     struct buf          rows;         /* changes of rows that wait for the next batch of messages */
     struct proxy_state *proxy;        /* see proxy.h */
     size_t              bytes;        /* the size of all devices and words */
@@ -62,8 +61,6 @@ void mqtt_states_init(struct mqtt_server *mqtt);
 void mqtt_states_fini(struct mqtt_server *mqtt);
 /* Called each second.  Forgets the states that no broker can contradict any more. */
 void mqtt_states_tick(struct mqtt_server *mqtt);
-/* Called in each turn.  Deals with the wills and repairs whose publishes have been answered. */
-void mqtt_states_turn(struct mqtt_server *mqtt);
 
 /* During the start, these read a row SAVED_LAST_WORD, and then a row SAVED_BEST_STATE. */
 void mqtt_state_restore_word(struct mqtt_server *mqtt, struct str client, struct str row);

@@ -23,7 +23,7 @@ publish_will(struct client_claim *claim, const struct stored_will *will)
     enum err e             = claim->mqtt->claims->store->publish_will(server, &args);
     claim->will.lacks_room = e == ERR_FULL;
     if (e == ERR_OK) {
-        claim->will.number      = server_own_publishes(server).taken;
+        claim->will.receipt     = own_receipt_of_last(server);
         claim->will.needs_retry = false;
     }
     return e;
@@ -50,10 +50,11 @@ mqtt_held_settle_will(struct client_claim *claim)
         return true;
     bool is_too_large =
         claim->will.needs_retry && publish_will(claim, claim->will.message) == ERR_LIMIT;
-    const struct own_publishes own = server_own_publishes(claim->mqtt->server);
-    if (own.answered < claim->will.number) {
+    const enum own_outcome outcome = own_receipt_outcome(claim->mqtt->server, claim->will.receipt);
+    const bool is_missing = outcome == OWN_LOST || own_receipt_count(claim->will.receipt) == 0;
+    if (outcome == OWN_PENDING) {
         mqtt_claim_schedule(claim, MQTT_PACE_MS);
-    } else if (own.lost >= claim->will.number && !is_too_large) {
+    } else if (is_missing && !is_too_large) {
         /* Before each retry, the broker checks that the client has not moved to another one. */
         claim->will.needs_retry = claim->is_doubted = true;
         mqtt_claim_schedule(claim, CLAIM_SOON_MS);

@@ -125,8 +125,8 @@ publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
     if (!mqtt_wills_put_record(mqtt, s->hash, s->will_id, mqtt_will_encode(s, false)))
         return false;
     list_remove(&s->will_link);
-    s->has_will_record      = true;
-    w->record_publish_count = server_own_publishes(mqtt->server).taken;
+    s->has_will_record = true;
+    w->record_receipt  = own_receipt_of_last(mqtt->server);
     return true;
 }
 
@@ -597,15 +597,14 @@ find_missing_records(struct mqtt_server *mqtt, const struct record_set *records)
     struct buf *line = &mqtt->payload;
     SESSIONS_EACH (s, mqtt) {
         if (!s->will || !s->has_will_record || !list_is_empty(&s->will_link) ||
-            s->will->record_publish_count > mqtt->wills->answered_at_scan)
+            own_receipts_overlap(s->will->record_receipt, mqtt->wills->unscanned))
             continue;
         buf_reset(line);
         write_line(line, s->hash, s->will_id);
         if (record_set_find(records, str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1)))
             continue;
         will_proxy_note_change(mqtt, s->hash, s->will_id); /* a proxy may have written it */
-        uint64_t count = s->will->record_publish_count;
-        if (count > 0 && count <= server_own_publishes(mqtt->server).lost && !s->conn)
+        if (own_receipt_has_loss(mqtt->server, s->will->record_receipt) && !s->conn)
             mqtt_will_replicate(s);
         else
             on_record_gone(s, false);
@@ -635,8 +634,8 @@ on_scan(void *ctx, const struct record_set *records)
 static void
 start_scan(struct mqtt_server *mqtt)
 {
-    mqtt->wills->is_scanning      = true;
-    mqtt->wills->answered_at_scan = server_own_publishes(mqtt->server).answered;
+    mqtt->wills->is_scanning = true;
+    mqtt->wills->unscanned   = own_receipt_of_rest(mqtt->server);
     server_read_records(mqtt->server, STR(MQTT_WILLS), on_scan, mqtt);
 }
 
@@ -672,11 +671,10 @@ watch_cluster(struct mqtt_server *mqtt)
     bool               has_lost        = server_is_lost(mqtt->server, STR(""), MQTT_RETURN_MS);
     bool               has_unreachable = server_is_lost(mqtt->server, STR(""), 0);
     bool               leads           = server_leads(mqtt->server) && (w->had_others || w->led);
-    uint64_t           lost_publish    = server_own_publishes(mqtt->server).lost;
     w->verify_s -= w->verify_s > 0;
     w->scan_wait_s -= w->scan_wait_s > 0;
     if ((w->had_unreachable && !has_unreachable) || (leads && !w->led) ||
-        lost_publish != w->lost_publish)
+        own_receipt_has_loss(mqtt->server, w->since_tick))
         w->verify_s = VERIFY_S;
     if (w->had_others) {
         struct cluster_view view;
@@ -690,7 +688,7 @@ watch_cluster(struct mqtt_server *mqtt)
     w->had_lost        = has_lost;
     w->had_unreachable = has_unreachable;
     w->led             = leads;
-    w->lost_publish    = lost_publish;
+    w->since_tick      = own_receipt_of_rest(mqtt->server);
 }
 
 void
@@ -733,15 +731,15 @@ send_all_wills(void *ctx)
         return true;
     /* If the log refuses although it has nothing to do, the disk is full, and waiting is useless.
      */
-    const struct own_publishes own = server_own_publishes(mqtt->server);
-    return own.answered == own.taken;
+    return own_publishes_backlog(mqtt->server) == 0;
 }
 
 void
 mqtt_wills_init(struct mqtt_server *mqtt)
 {
     list_init(&mqtt->wills->due);
-    mqtt->wills->hook = (struct lifecycle_hook){
-        .ctx = mqtt, .on_caught_up = on_caught_up, .hand_over = send_all_wills};
+    mqtt->wills->since_tick = own_receipt_of_rest(mqtt->server);
+    mqtt->wills->hook       = (struct lifecycle_hook){
+              .ctx = mqtt, .on_caught_up = on_caught_up, .hand_over = send_all_wills};
     server_add_hook(mqtt->server, &mqtt->wills->hook);
 }

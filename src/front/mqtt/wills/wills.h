@@ -40,6 +40,7 @@
 #include "core/types/types_compare.h"
 #include "front/front.h"
 #include "front/mqtt/wills/restarts.h"
+#include "front/own_publish.h"
 
 struct mqtt_server;
 struct mqtt_session;
@@ -52,19 +53,19 @@ struct mqtt_wills {
 
     /* A "scan" reads all will records in the background. */
     bool     is_scanning;
-    bool     is_unverified;    /* the disk had records of this broker, and no scan has ended yet */
-    bool     has_orphans;      /* some record may be left that a later scan has to resolve */
-    uint32_t scan_wait_s;      /* seconds until the next scan may begin */
-    uint32_t verify_s;         /* seconds for which scans go on after a change in the cluster */
-    uint64_t answered_at_scan; /* own_publishes.answered when the last scan began */
+    bool     is_unverified; /* the disk had records of this broker, and no scan has ended yet */
+    bool     has_orphans;   /* some record may be left that a later scan has to resolve */
+    uint32_t scan_wait_s;   /* seconds until the next scan may begin */
+    uint32_t verify_s;      /* seconds for which scans go on after a change in the cluster */
+    struct own_receipt unscanned; /* the publishes that the last scan may not have seen */
 
     /* The state of the cluster at the last tick. */
-    bool     had_others;      /* the cluster had another broker */
-    bool     had_unreachable; /* a broker was unreachable, however briefly */
-    bool     had_lost;        /* a broker had been unreachable for 10 s */
-    bool     has_crash_loop;  /* the process of a member was part of one */
-    bool     led;             /* this broker was the coordinator */
-    uint64_t lost_publish;    /* own_publishes.lost */
+    bool               had_others;      /* the cluster had another broker */
+    bool               had_unreachable; /* a broker was unreachable, however briefly */
+    bool               had_lost;        /* a broker had been unreachable for 10 s */
+    bool               has_crash_loop;  /* the process of a member was part of one */
+    bool               led;             /* this broker was the coordinator */
+    struct own_receipt since_tick;      /* the publishes that had no outcome then, and later ones */
 
     struct restarts       restarts;
     struct lifecycle_hook hook;
