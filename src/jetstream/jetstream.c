@@ -440,6 +440,7 @@ on_tick(void *ctx)
     js_brokers_send_heartbeat(js, false);
     server_tick_tls(s);
     key_secret_review(s);
+    server_observe_calm(s);
     LAYERS_EACH (l, s, tick)
         l->tick(s);
     mqtt_server_tick(s->mqtt);

@@ -6,6 +6,7 @@
 
 #include "base/stall.h"
 #include "base/durations.h"
+#include "front/calm.h"
 #include "front/layer.h"
 #include "io/resolve.h"
 #include "io/threads.h"
@@ -38,6 +39,14 @@ struct server_counters {
 struct own_publishes {
     uint64_t    taken, answered, lost;
     struct list watches;
+};
+
+/* What server_observe_calm() has seen. */
+struct calm {
+    struct mono seen_at[CALM_KINDS];
+    unsigned    present; /* the kinds at the last look */
+    uint64_t    reach;   /* changes with the links, and with the set of reachable processes */
+    uint64_t    unheard; /* two bits for each member: it is silent, or it cannot store */
 };
 
 /* Who is told about a publish: its conn, and the front's reference. */
@@ -85,6 +94,7 @@ struct server {
     struct buf             sender_headers; /* the result of sender_add() */
     struct server_counters counters;
     struct own_publishes   own;
+    struct calm            calm;
     struct rates           rates;
     struct reloads         reloads;
     struct key_secret      key_secret;

@@ -16,6 +16,7 @@
 #include "server/sections/start.h"
 #include "server/server_private.h"
 #include "automation/alarms/self_alarm.h"
+#include "front/calm.h"
 
 #include <stdio.h>
 
@@ -43,7 +44,7 @@ struct automation {
     struct loop_timer     timer;
     struct lifecycle_hook hook;
     struct hearing        hearing;
-    struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
+    struct mono           complete_since; /* it leads, and has all records; or MONO_NEVER */
 };
 
 /* A listing holds the facts about one section name.  Removed sections keep their records, so no
@@ -416,16 +417,12 @@ begin_removal(struct server *s, struct label l)
 static bool
 knows_all_sections(struct server *s)
 {
-    struct automation  *all = s->automation;
-    struct cluster_view view;
-    bool                is_complete =
+    struct automation *all = s->automation;
+    const bool         is_complete =
         sections_are_loaded(s) && server_past(s).phase == PAST_NONE && server_leads(s);
-    server_cluster(s, &view);
-    for (uint32_t i = 0; i < view.member_count; i++)
-        is_complete &= (view.member[i].self || view.member[i].reachable) &&
-                       cluster_member_is_serving(&view.member[i]) && !view.member[i].away;
     all->complete_since = is_complete ? mono_min(all->complete_since, server_now(s)) : MONO_NEVER;
-    return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS;
+    return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS &&
+           server_calm_ms(s, CALM_UNREACHABLE | CALM_NOT_SERVING) >= ANNOUNCING_MS;
 }
 
 /* Returns true if there is a section that this broker lacks. */

@@ -1,13 +1,9 @@
 #include "automation/alarms/hearing.h"
 
+#include "front/calm.h"
 #include "front/cluster.h"
-#include "server/peers/refusals.h"
+#include "front/take.h"
 #include "server/server_private.h"
-
-/* Peers exchange news well within this time.  So a longer silence may be a partition, and a peer
- * that has been back for this long has announced its messages. */
-enum { NEWS_MS = 3000 };
-_Static_assert(2 * MEMBERS_MAX <= 64, "hearing.faults has two bits for each member");
 
 static struct span
 present_span(const struct hearing *h, const struct server *s)
@@ -17,39 +13,28 @@ present_span(const struct hearing *h, const struct server *s)
     return (struct span){now_ms > age_ms ? now_ms - age_ms : 0, now_ms};
 }
 
-static uint64_t
-find_faults(const struct server *s, const struct cluster_view *view)
+static bool
+lacks_messages(struct server *s)
 {
-    uint64_t faults = 0;
-    for (uint32_t i = 0; i < view->member_count; i++) {
-        const struct cluster_member *m = &view->member[i];
-        if (!m->self && (m->away || (!m->linked && refusals_have(s, &m->addr))))
-            continue;
-        if (!m->self && (!m->reachable || m->heard_ms > NEWS_MS))
-            faults |= UINT64_C(1) << 2 * i;
-        else if (m->self ? !view->disk_works : !cluster_member_is_serving(m))
-            faults |= UINT64_C(2) << 2 * i;
-    }
-    return faults;
+    struct cluster_view view;
+    server_cluster(s, &view);
+    return view.lack > 0;
 }
 
 void
 hearing_update(struct hearing *h, struct server *s)
 {
-    struct cluster_view view;
-    struct mono         now = server_now(s);
-    server_cluster(s, &view);
-    uint64_t faults = find_faults(s, &view);
-    h->loss_count += (faults & ~h->faults) != 0;
-    h->faults = faults;
-    if (faults != 0) {
+    const struct mono lost_at = server_disturbed_at(s, CALM_NEWLY_UNHEARD);
+    if (lost_at.ms != h->lost_at.ms) {
         if (!h->is_impaired)
             uptime_add(&h->earlier, present_span(h, s));
         h->is_impaired = true;
-        h->fault_at    = now;
-    } else if (h->is_impaired && mono_since(now, h->fault_at) >= NEWS_MS && view.lack == 0) {
+        h->lost_at     = lost_at;
+        h->loss_count++;
+    } else if (h->is_impaired && server_calm_ms(s, CALM_UNHEARD) >= CALM_NEWS_MS &&
+               !lacks_messages(s)) {
         h->is_impaired = false;
-        h->since       = now;
+        h->since       = server_now(s);
     }
 }
 

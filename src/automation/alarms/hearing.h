@@ -2,7 +2,8 @@
  *
  * A broker's hearing is *impaired* while its disk is full, or while a peer that may be running is
  * out of reach or cannot serve.  A peer that has announced its stop, or whose machine refuses
- * connections, does not run.  Each new fault of this kind is a *loss*.  The invariant is:
+ * connections, does not run (front/calm.h).  Each new fault of this kind is a *loss*.  The
+ * invariant is:
  *
  *     A topic's silence counts only while the hearing is whole, or if the topic has had a message
  *     since the last loss.
@@ -26,10 +27,9 @@ struct server;
 struct hearing {
     bool          is_impaired;
     uint64_t      loss_count;
-    uint64_t      faults;   /* two bits for each member: it is lost, or it cannot serve */
-    struct mono   fault_at; /* when `faults` was last seen with a bit set */
-    struct mono   since;    /* the end of the last impairment */
-    struct uptime earlier;  /* the times of this process before that impairment */
+    struct mono   lost_at; /* the time of the last loss */
+    struct mono   since;   /* the end of the last impairment */
+    struct uptime earlier; /* the times of this process before that impairment */
 };
 
 /* Call it once a second, and before a decision. */

@@ -24,6 +24,7 @@
 #include "automation/hooks/hook_cover.h"
 #include "automation/hooks/hook_points.h"
 #include "automation/hooks/hook_post.h"
+#include "front/calm.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
 
@@ -67,9 +68,6 @@ struct scan {
     struct mono        began;
 };
 
-/* The worst that holds for any member.  One that has stopped may start again behind a cut. */
-enum absence { ABSENCE_NONE, ABSENCE_STOPPED, ABSENCE_UNEXPLAINED };
-
 struct hook_audit {
     struct server          *server;
     struct hook_audit_owner owner;
@@ -84,14 +82,11 @@ struct hook_audit {
     struct mono             diskless_since; /* MONO_NEVER: the disk works */
     uint64_t                waiting_stamp;  /* the highest of the waiting states that were taken */
 
-    /* The cluster as it was last observed. */
-    uint64_t      reach; /* changes with the links, and with the set of reachable processes */
-    struct vector announced;
-    struct mono   changed_at;
-    enum absence  absence;
-    struct mono   apart_until; /* older notes date from a cut */
-    /* The end of the last cut, and the messages that existed then.  The time is MONO_NEVER from the
-     * return of a peer until its messages have arrived. */
+    struct vector announced; /* by the peers, a round ago */
+    struct mono   lagged_at; /* the last round in which the log lacked some of those messages */
+    struct mono   loaded_at; /* of the notes in the record, which date from a cut */
+    /* When the messages from behind the last cut had arrived, and the messages that existed then.
+     */
     struct mono   healed_at;
     struct vector healed;
     /* The corrections date from before a stall.  They wait until a later scan has checked them. */
@@ -138,35 +133,24 @@ hook_may_be_replaced(const struct server *s)
     return server_has_stalled(s) && (server_has_others(s) || !server_broker(s));
 }
 
-static void
-observe_members(struct hook_audit *a)
+static bool
+is_member_absent(const struct hook_audit *a)
 {
-    uint64_t            reach     = server_link_ups(a->server);
-    bool                was_apart = a->absence == ABSENCE_UNEXPLAINED;
-    struct cluster_view view;
-    server_cluster(a->server, &view);
-    a->absence = ABSENCE_NONE;
-    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
-        if (m->reachable || (m->linked && !m->away))
-            reach += m->self ? 0 : m->nonce;
-        else if (a->absence != ABSENCE_UNEXPLAINED)
-            a->absence = m->away ? ABSENCE_STOPPED : ABSENCE_UNEXPLAINED;
-    }
-    if (was_apart || a->absence == ABSENCE_UNEXPLAINED)
-        a->apart_until = server_now(a->server);
-    if (reach != a->reach) {
-        a->changed_at = server_now(a->server);
-        a->healed_at  = was_apart ? MONO_NEVER : a->healed_at;
-        hook_flaps_doubt(a->owner.flaps, mono_after(a->changed_at, DOUBT_MS));
-    }
-    a->reach                  = reach;
-    a->cover.is_member_absent = a->absence != ABSENCE_NONE;
+    return server_is_disturbed(a->server, CALM_STOPPED | CALM_CUT);
+}
+
+/* Returns the last time at which the log may have lacked the present states. */
+static struct mono
+find_last_change(const struct hook_audit *a)
+{
+    const struct mono at = server_disturbed_at(a->server, CALM_REGROUPED | CALM_STALLED);
+    return mono_reached(at, a->lagged_at) ? at : a->lagged_at;
 }
 
 static bool
 is_healing(const struct hook_audit *a)
 {
-    return !mono_reached(server_now(a->server), a->healed_at);
+    return !mono_reached(a->healed_at, server_disturbed_at(a->server, CALM_HEALED));
 }
 
 /* Returns false if the log may lack the present states: a peer has just come into reach, or the
@@ -176,15 +160,25 @@ observe_log(struct hook_audit *a)
 {
     struct mono now = server_now(a->server);
     if (!vector_covers(server_visible_vector(a->server), &a->announced))
-        a->changed_at = now;
+        a->lagged_at = now;
     CHECK(vector_copy(&a->announced, server_latest_vector(a->server)) == ERR_OK);
-    if (mono_since(now, a->changed_at) < ROUND_MS)
+    if (mono_since(now, find_last_change(a)) < ROUND_MS)
         return false;
     if (is_healing(a)) {
         a->healed_at = now;
         CHECK(vector_copy(&a->healed, &a->announced) == ERR_OK);
     }
     return true;
+}
+
+/* Tells the other parts of the hook that another broker may have posted states. */
+static void
+pass_on_doubts(struct hook_audit *a)
+{
+    const struct mono regrouped_at = server_disturbed_at(a->server, CALM_REGROUPED);
+    if (regrouped_at.ms != 0)
+        hook_flaps_doubt(a->owner.flaps, mono_after(regrouped_at, DOUBT_MS));
+    a->cover.is_member_absent = is_member_absent(a);
 }
 
 /* Returns whether the other side of the last cut may have posted the message. */
@@ -226,7 +220,9 @@ drop_note(struct hook_audit *a, struct note *n)
 static bool
 dates_from_cut(const struct hook_audit *a, const struct note *n)
 {
-    return n->state.lamport != 0 && mono_reached(a->apart_until, n->accepted_at);
+    return n->state.lamport != 0 &&
+           (mono_reached(a->loaded_at, n->accepted_at) ||
+            mono_reached(server_disturbed_at(a->server, CALM_CUT), n->accepted_at));
 }
 
 static struct note *
@@ -275,7 +271,7 @@ hook_audit_hides(struct hook_audit *a, const struct entry *state)
 {
     if (!server_broker(a->server))
         return false;
-    observe_members(a);
+    pass_on_doubts(a);
     return hook_cover_hides(&a->cover, state);
 }
 
@@ -291,7 +287,7 @@ hook_audit_on_accepted(struct hook_audit *a, const struct hook_job *job)
     bool               is_news =
         n && (n->may_be_dropped || (n->state.lamport != 0 && n->state.level != state.level));
     bool is_own = str_eq(server_origin_of(a->server, mark), server_origin(a->server));
-    observe_members(a);
+    pass_on_doubts(a);
     set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
 }
 
@@ -362,10 +358,10 @@ load_notes(struct hook_audit *a)
             owe_state(a, state, (struct mark){0}, server_now(a->server));
             continue;
         }
-        state.level    = line.p[DIGITS_HEX64] == '+'   ? LEVEL_ON
-                         : line.p[DIGITS_HEX64] == '~' ? LEVEL_NO_DATA
-                                                       : LEVEL_OFF;
-        a->apart_until = server_now(a->server);
+        state.level  = line.p[DIGITS_HEX64] == '+'   ? LEVEL_ON
+                       : line.p[DIGITS_HEX64] == '~' ? LEVEL_NO_DATA
+                                                     : LEVEL_OFF;
+        a->loaded_at = server_now(a->server);
         set_note(a, state, line.p[DIGITS_HEX64] == '?');
     }
 }
@@ -378,8 +374,8 @@ end_correction(struct hook_audit *a, struct hook_state state, bool is_accepted)
 {
     if (a->sending_point.seq != 0)
         hook_points_on_posted(&a->points, state.topic, a->sending_point,
-                              a->absence != ABSENCE_NONE ||
-                                  mono_since(server_now(a->server), a->changed_at) < ROUND_MS);
+                              is_member_absent(a) || mono_since(server_now(a->server),
+                                                                find_last_change(a)) < ROUND_MS);
     else if (is_accepted)
         set_note(a, state, false);
     else
@@ -748,20 +744,20 @@ is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono no
     if (n->present || mono_reached(n->accepted_at, now) || n->debt.lamport != 0)
         return false;
     return !server_has_others(a->server) || (mono_since(now, n->accepted_at) >= DOUBT_MS &&
-                                             mono_since(now, a->changed_at) >= DOUBT_MS);
+                                             mono_since(now, find_last_change(a)) >= DOUBT_MS);
 }
 
 static void
 end_round(struct hook_audit *a)
 {
-    a->has_outdated_corrections &= mono_reached(a->changed_at, a->scan->began);
+    a->has_outdated_corrections &= mono_reached(find_last_change(a), a->scan->began);
     hook_cover_end_scan(&a->cover);
     LIST_EACH(node, &a->notes)
     {
         struct debt *debt = &NOTE_OF(node)->debt;
         if (mono_reached(a->scan->began, mono_after(debt->seen_at, DOUBT_MS)))
             *debt = (struct debt){0}; /* the state has been deleted */
-        if (a->absence == ABSENCE_NONE && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
+        if (!is_member_absent(a) && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
             drop_note(a, NOTE_OF(node));
     }
     save_notes(a);
@@ -798,7 +794,7 @@ awaits_peer(const struct hook_audit *a)
         if (!is_beyond_doubt(a, NOTE_OF(node), server_now(a->server)))
             return false;
     }
-    return a->absence != ABSENCE_NONE && !a->is_stalled && list_is_empty(&a->cover.rows);
+    return is_member_absent(a) && !a->is_stalled && list_is_empty(&a->cover.rows);
 }
 
 static void
@@ -819,7 +815,7 @@ begin_round(void *ctx)
     struct mono        now = server_now(a->server);
     if (server_stop_phase(a->server) != STOP_NONE)
         return;
-    observe_members(a);
+    pass_on_doubts(a);
     bool is_steady = observe_log(a);
     if (is_steady)
         hook_points_review(&a->points,
@@ -864,10 +860,7 @@ hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
         server_timer(a->server, &a->timer, server_now(a->server));
     if (!list_is_empty(&a->points.owed) && a->timer.slot == 0)
         server_timer(a->server, &a->timer, mono_after(server_now(a->server), ROUND_MS));
-    if (hook_may_be_replaced(a->server)) {
-        a->changed_at               = server_now(a->server);
-        a->has_outdated_corrections = true;
-    }
+    a->has_outdated_corrections |= hook_may_be_replaced(a->server);
     while (!list_is_empty(&a->wrong) && may_send && !are_corrections_outdated(a) &&
            a->sending.topic == 0 && mono_reached(server_now(a->server), a->retry_at))
         send_next_correction(a);

@@ -21,7 +21,8 @@
  *
  * The facts do not name the coordinator, so an election never changes an answer.  A broker that
  * keeps crashing needs no rule, because it is not able in the first seconds of each process;
- * front/mqtt/wills/wills.h says what becomes of its wills. */
+ * front/mqtt/wills/wills.h says what becomes of its wills.  front/calm.h remembers when any member
+ * was last in trouble. */
 #ifndef CORE_MEMBERS_HEALTH_H
 #define CORE_MEMBERS_HEALTH_H
 

@@ -381,6 +381,7 @@ server_on_tend(void *ctx)
     server_tick_tls(s);
     key_secret_review(s);
     keys_tick(s->keys, server_wall(s));
+    server_observe_calm(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);

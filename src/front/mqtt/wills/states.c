@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "core/types/types_local_state.h"
 #include "core/types/types_retained.h"
+#include "front/calm.h"
 #include "front/mqtt/image/parts.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/wills/births.h"
@@ -403,33 +404,20 @@ mqtt_state_on_will_resolved(struct mqtt_server *mqtt, uint64_t client, uint64_t 
 }
 
 /* An ill broker still has messages to store, so an outdated state may yet reach its log. */
-static bool
-is_any_broker_ill(struct server *s)
-{
-    struct cluster_view view;
-    server_cluster(s, &view);
-    for (uint32_t i = 0; i < view.member_count; i++)
-        if (view.member[i].illness != ILLNESS_NONE)
-            return true;
-    return false;
-}
-
 void
 mqtt_states_tick(struct mqtt_server *mqtt)
 {
     struct mqtt_states *all = mqtt->states;
     struct mono         now = server_now(mqtt->server);
-    if (server_is_lost(mqtt->server, STR(""), 0) || !server_readiness(mqtt->server).has_caught_up ||
-        mqtt_has_stalled(mqtt) || is_any_broker_ill(mqtt->server))
-        all->incomplete_at = now;
+    const uint64_t      calm_ms =
+        server_calm_ms(mqtt->server, CALM_UNREACHABLE | CALM_CATCHING_UP | CALM_STALLED | CALM_ILL);
     while (all->bytes > BYTES_MAX)
         forget_device(mqtt, LIST_OF((list_is_empty(&all->kept) ? &all->recent : &all->kept)->next,
                                     struct device_state, in_all));
     LIST_EACH(at, &all->recent)
     {
         struct device_state *d = LIST_OF(at, struct device_state, in_all);
-        if (mono_since(now, all->incomplete_at) < KEEP_MS ||
-            mono_since(now, d->touched_at) < KEEP_MS)
+        if (calm_ms < KEEP_MS || mono_since(now, d->touched_at) < KEEP_MS)
             return;
         if (d->is_contradicted)
             end_contradiction(mqtt, d);

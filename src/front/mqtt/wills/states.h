@@ -51,8 +51,7 @@ struct mqtt_states {
     struct proxy_state *proxy;        /* see proxy.h */
     size_t              bytes;        /* the size of all devices and words */
     uint32_t            reads;        /* running reads of the log */
-    struct mono       incomplete_at; /* the last time at which some broker was unreachable or ill */
-    struct loop_timer timer;
+    struct loop_timer   timer;
 };
 
 /* Initialises mqtt->states, which must be zeroed. */

@@ -6,6 +6,7 @@
 #include "codec/json.h"
 #include "codec/wire.h"
 #include "core/types/types_record.h"
+#include "front/calm.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/wills/births.h"
@@ -589,6 +590,15 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
         mqtt->wills->scan_wait_s = 1;
 }
 
+/* Returns true if a record may have been lost or deleted lately. */
+static bool
+is_verifying(struct mqtt_server *mqtt)
+{
+    return mqtt->wills->verify_s > 0 ||
+           (server_calm_ms(mqtt->server, CALM_UNREACHABLE) < VERIFY_S * 1000 &&
+            !server_is_disturbed(mqtt->server, CALM_UNREACHABLE));
+}
+
 /* A comparison of records deletes a row without an event, and a full disk loses it.  So this looks
  * for the local wills whose records are missing. */
 static void
@@ -618,7 +628,7 @@ on_scan(void *ctx, const struct record_set *records)
     struct mqtt_wills  *w    = mqtt->wills;
     w->is_scanning           = false;
     w->is_unverified         = false;
-    w->scan_wait_s           = w->verify_s > 0 ? VERIFY_TICKS : SCAN_INTERVAL_S;
+    w->scan_wait_s           = is_verifying(mqtt) ? VERIFY_TICKS : SCAN_INTERVAL_S;
     if (!records)
         return;
     find_missing_records(mqtt, records);
@@ -667,14 +677,12 @@ replicate_all(struct mqtt_server *mqtt)
 static void
 watch_cluster(struct mqtt_server *mqtt)
 {
-    struct mqtt_wills *w               = mqtt->wills;
-    bool               has_lost        = server_is_lost(mqtt->server, STR(""), MQTT_RETURN_MS);
-    bool               has_unreachable = server_is_lost(mqtt->server, STR(""), 0);
-    bool               leads           = server_leads(mqtt->server) && (w->had_others || w->led);
+    struct mqtt_wills *w        = mqtt->wills;
+    bool               has_lost = server_is_lost(mqtt->server, STR(""), MQTT_RETURN_MS);
+    bool               leads    = server_leads(mqtt->server) && (w->had_others || w->led);
     w->verify_s -= w->verify_s > 0;
     w->scan_wait_s -= w->scan_wait_s > 0;
-    if ((w->had_unreachable && !has_unreachable) || (leads && !w->led) ||
-        own_receipt_has_loss(mqtt->server, w->since_tick))
+    if ((leads && !w->led) || own_receipt_has_loss(mqtt->server, w->since_tick))
         w->verify_s = VERIFY_S;
     if (w->had_others) {
         struct cluster_view view;
@@ -685,10 +693,9 @@ watch_cluster(struct mqtt_server *mqtt)
     }
     if (has_lost != w->had_lost || leads != w->led || w->has_crash_loop)
         w->scan_wait_s = 0;
-    w->had_lost        = has_lost;
-    w->had_unreachable = has_unreachable;
-    w->led             = leads;
-    w->since_tick      = own_receipt_of_rest(mqtt->server);
+    w->had_lost   = has_lost;
+    w->led        = leads;
+    w->since_tick = own_receipt_of_rest(mqtt->server);
 }
 
 void
@@ -702,7 +709,7 @@ mqtt_wills_tick(struct mqtt_server *mqtt)
     watch_cluster(mqtt);
     will_proxy_tick(mqtt);
     bool is_wanted =
-        w->verify_s > 0 || w->has_orphans || w->has_crash_loop || (w->had_lost && w->led);
+        is_verifying(mqtt) || w->has_orphans || w->has_crash_loop || (w->had_lost && w->led);
     if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
         start_scan(mqtt);
 }

@@ -56,16 +56,15 @@ struct mqtt_wills {
     bool     is_unverified; /* the disk had records of this broker, and no scan has ended yet */
     bool     has_orphans;   /* some record may be left that a later scan has to resolve */
     uint32_t scan_wait_s;   /* seconds until the next scan may begin */
-    uint32_t verify_s;      /* seconds for which scans go on after a change in the cluster */
+    uint32_t verify_s;      /* seconds for which scans go on after an election or a loss */
     struct own_receipt unscanned; /* the publishes that the last scan may not have seen */
 
     /* The state of the cluster at the last tick. */
-    bool               had_others;      /* the cluster had another broker */
-    bool               had_unreachable; /* a broker was unreachable, however briefly */
-    bool               had_lost;        /* a broker had been unreachable for 10 s */
-    bool               has_crash_loop;  /* the process of a member was part of one */
-    bool               led;             /* this broker was the coordinator */
-    struct own_receipt since_tick;      /* the publishes that had no outcome then, and later ones */
+    bool               had_others;     /* the cluster had another broker */
+    bool               had_lost;       /* a broker had been unreachable for 10 s */
+    bool               has_crash_loop; /* the process of a member was part of one */
+    bool               led;            /* this broker was the coordinator */
+    struct own_receipt since_tick;     /* the publishes that had no outcome then, and later ones */
 
     struct restarts       restarts;
     struct lifecycle_hook hook;
@@ -144,7 +143,7 @@ MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct 
 bool mqtt_wills_write(struct mqtt_server *mqtt, uint32_t *left);
 /* mqtt_server_tick() calls this each second.  The function scans the will records while a broker is
  * lost and this one is the coordinator, while wills of an earlier process are left, and for 30 s
- * after a change in the cluster.  Each scan sends up to 50 due wills, and finds the local wills
+ * after an election or a loss.  Each scan sends up to 50 due wills, and finds the local wills
  * whose records are gone.  When the cluster gets its second broker, the function schedules the
  * records of all connected clients' wills. */
 void mqtt_wills_tick(struct mqtt_server *mqtt);
