@@ -23,7 +23,6 @@
 #include "automation/hooks/hook_cache.h"
 #include "automation/hooks/hook_cover.h"
 #include "automation/hooks/hook_points.h"
-#include "automation/hooks/hook_post.h"
 #include "front/calm.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
@@ -90,15 +89,8 @@ struct hook_audit {
     struct mono   healed_at;
     struct vector healed;
     /* The corrections date from before a stall.  They wait until a later scan has checked them. */
-    bool has_outdated_corrections;
-
-    struct http_client *client;
-    struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
-    struct mark sending_point;   /* unless this is zero, `sending.topic` is a point's subject */
-    struct hook_state *merged;   /* the further states of that correction */
-    uint32_t           merged_count;
-    uint64_t           salt, retry_ms;
-    struct mono        retry_at;
+    bool     has_outdated_corrections;
+    uint64_t salt; /* of the tags */
 };
 
 #define NOTE_OF(node) LIST_OF(node, struct note, link)
@@ -177,7 +169,7 @@ pass_on_doubts(struct hook_audit *a)
 {
     const struct mono regrouped_at = server_disturbed_at(a->server, CALM_REGROUPED);
     if (regrouped_at.ms != 0)
-        hook_flaps_doubt(a->owner.flaps, mono_after(regrouped_at, DOUBT_MS));
+        hook_flaps_doubt(&a->owner.queue->flaps, mono_after(regrouped_at, DOUBT_MS));
     a->cover.is_member_absent = is_member_absent(a);
 }
 
@@ -368,65 +360,36 @@ load_notes(struct hook_audit *a)
 
 /* ---- corrections ---- */
 
-/* A broker that no longer runs the hook must not go on repeating each new version of a point. */
-static void
-end_correction(struct hook_audit *a, struct hook_state state, bool is_accepted)
+/* A point has only its subject as `state.topic`.  A broker that no longer runs the hook must not go
+ * on repeating each new version of a point. */
+void
+hook_audit_on_corrected(struct hook_audit *a, const struct hook_job *job, bool is_accepted)
 {
-    if (a->sending_point.seq != 0)
-        hook_points_on_posted(&a->points, state.topic, a->sending_point,
+    const struct hook_state state = job->state;
+    if (state.lamport == 0)
+        hook_points_on_posted(&a->points, state.topic, job->message->mark,
                               is_member_absent(a) || mono_since(server_now(a->server),
                                                                 find_last_change(a)) < ROUND_MS);
     else if (is_accepted)
         set_note(a, state, false);
     else
         give_up_state(a, state);
-    if (is_accepted && state.lane != 0) {
-        hook_merge_close_lane(a->owner.merger, state.lane, server_now(a->server));
-        if (state.lamport <= a->waiting_stamp || a->diskless_since.ms != MONO_NEVER.ms)
-            hook_cover_on_unstored(&a->cover, state.topic, state.lamport);
-    }
-}
-
-static void
-on_answer(void *ctx, const struct http_client_answer *answer)
-{
-    struct hook_audit         *a            = ctx;
-    const struct hook_options *o            = *a->owner.options;
-    struct hook_state          state        = a->sending;
-    uint32_t                   merged_count = a->merged_count;
-    a->sending.topic                        = 0;
-    a->merged_count                         = 0;
-    if (answer->was_withdrawn)
-        return;
-    if (answer->status / 100 != 2)
-        hook_post_note_failure(a->owner.failures, answer);
-    if (answer->status / 100 == 2 || hook_post_is_partial_write(o, answer)) {
-        a->retry_ms = 0;
-        end_correction(a, state, true);
-        for (uint32_t i = 0; i < merged_count; i++)
-            end_correction(a, a->merged[i], true);
-        return;
-    }
-    if (merged_count == 0 &&
-        (hook_options_is_rejection(o, answer->status) || answer->status == 410))
-        end_correction(a, state, false);
-    bool is_missing = answer->status == 404 && hook_url_has_fixed_path(o->url);
-
-    uint64_t first_ms = o->retry_ms < HOOK_PROBE_MS_MAX ? o->retry_ms : HOOK_PROBE_MS_MAX;
-    uint64_t asked_ms = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
-                                                                         : HOOK_RETRY_AFTER_MS_MAX;
-    a->retry_ms       = a->retry_ms > 0 ? hook_probe_next_ms(a->retry_ms, is_missing) : first_ms;
-    a->retry_at =
-        mono_after(server_now(a->server), asked_ms > a->retry_ms ? asked_ms : a->retry_ms);
+    if (is_accepted && state.lane != 0 &&
+        (state.lamport <= a->waiting_stamp || a->diskless_since.ms != MONO_NEVER.ms))
+        hook_cover_on_unstored(&a->cover, state.topic, state.lamport);
 }
 
 /* Without a disk there are no scans, and the states in memory are all that this broker has. */
 static bool
-are_corrections_outdated(void *ctx)
+are_states_outdated(const struct hook_audit *a)
 {
-    const struct hook_audit *a = ctx;
-    return hook_may_be_replaced(a->server) ||
-           (a->has_outdated_corrections && a->diskless_since.ms == MONO_NEVER.ms);
+    return a->has_outdated_corrections && a->diskless_since.ms == MONO_NEVER.ms;
+}
+
+bool
+hook_audit_is_outdated(const struct hook_audit *a, const struct hook_job *job)
+{
+    return hook_may_be_replaced(a->server) || (job->state.lamport != 0 && are_states_outdated(a));
 }
 
 /* Returns the lane of the note's correction, or 0. */
@@ -436,112 +399,100 @@ find_lane(const struct hook_audit *a, const struct note *n)
     return (*a->owner.options)->merges ? hook_merge_lane_of(n->present->entry) : 0;
 }
 
+static bool
+is_wanted(const struct hook_audit *a, struct entry e)
+{
+    return !server_is_deleted(a->server, &e) &&
+           hook_options_shape(*a->owner.options, &e, a->owner.failures);
+}
+
 /* Returns false, and ends the note's correction, if the hook leaves the state out. */
 static bool
 screen_correction(struct hook_audit *a, struct note *n)
 {
-    struct entry e = *n->present->entry;
-    if (server_is_deleted(a->server, &e) ||
-        !hook_options_shape(*a->owner.options, &e, a->owner.failures) ||
-        (find_lane(a, n) != 0 && hook_cover_hides(&a->cover, n->present->entry))) {
-        drop_note(a, n);
+    if (is_wanted(a, *n->present->entry) &&
+        (find_lane(a, n) == 0 || !hook_cover_hides(&a->cover, n->present->entry)))
+        return true;
+    drop_note(a, n);
+    return false;
+}
+
+bool
+hook_audit_confirms(struct hook_audit *a, const struct hook_job *job)
+{
+    struct note *n = map_get(&a->by_topic, job->state.topic);
+    if (hook_audit_is_outdated(a, job) || server_stop_phase(a->server) != STOP_NONE)
+        return false;
+    if (job->state.lamport == 0 && !is_wanted(a, *job->message)) {
+        hook_audit_on_corrected(a, job, false);
         return false;
     }
+    if (job->state.lamport == 0)
+        return true;
+    if (!n || !n->present || n->present->entry->lamport != job->state.lamport ||
+        !screen_correction(a, n))
+        return false;
+    hook_flaps_doubt(&a->owner.queue->flaps,
+                     mono_after(server_now(a->server), (*a->owner.options)->timeout_ms));
     return true;
 }
 
-/* Fills `states` with the correction of `first` and the others of its lane, and returns their
- * number. After a failure, a correction goes alone, because the summary may have been to blame. */
-static uint32_t
-gather_lane(struct hook_audit *a, const struct note *first, const struct entry **states)
+static struct page *
+copy_to_page(const struct entry *e)
 {
-    const uint64_t lane  = a->retry_ms == 0 ? find_lane(a, first) : 0;
-    uint32_t       count = 1;
-    states[0]            = first->present->entry;
-    LIST_EACH(node, &a->wrong)
-    {
-        struct note *n = LIST_OF(node, struct note, wrong_link);
-        if (lane == 0 || count == HOOK_BATCH_MAX)
-            break;
-        if (n != first && find_lane(a, n) == lane && screen_correction(a, n))
-            states[count++] = n->present->entry;
-    }
-    a->merged = mem_resize(a->merged, count * sizeof *a->merged);
-    for (uint32_t i = 1; i < count; i++) {
-        a->merged[i - 1]      = hook_state_of(states[i]);
-        a->merged[i - 1].lane = lane;
-    }
-    return count;
+    struct page  *page = blob_new(sizeof *page + hook_cache_size_of(e));
+    struct entry *copy = (struct entry *)(page + 1);
+    uint8_t      *text = (uint8_t *)(copy + 1);
+    *page              = (struct page){.entry = copy, .count = 1};
+    *copy              = (struct entry){.mark = e->mark, .lamport = e->lamport, .wall = e->wall};
+    copy->origin       = str_copy(&text, e->origin);
+    copy->topic        = str_copy(&text, e->topic);
+    copy->headers      = str_copy(&text, e->headers);
+    copy->body         = str_copy(&text, e->body);
+    return page;
 }
 
-/* The note moves to the end of `wrong`, so that a correction that fails holds up no other. */
-static void
-send_correction(struct hook_audit *a, struct note *n)
+/* Returns false if the queue has a correction for that topic or point already. */
+static bool
+queue_correction(struct hook_audit *a, const struct entry *e, struct hook_state state, uint64_t tag)
 {
-    if (!screen_correction(a, n))
+    LIST_EACH(node, &a->owner.queue->jobs)
+    {
+        const struct hook_job *job = LIST_OF(node, struct hook_job, link);
+        if (job->correction && job->state.topic == state.topic)
+            return false;
+    }
+    hook_queue_add_correction(a->owner.queue, copy_to_page(e), state, tag, server_wall(a->server));
+    return true;
+}
+
+/* The queue gets only a part of many corrections, so that new states do not wait behind them. */
+static void
+queue_corrections(struct hook_audit *a)
+{
+    const struct hook_queue *q    = a->owner.queue;
+    const uint32_t           most = (*a->owner.options)->merges ? HOOK_BATCH_MAX : HOOK_LOOKAHEAD;
+    if (hook_may_be_replaced(a->server))
         return;
-    const struct hook_options *o = *a->owner.options;
-    const struct entry        *states[HOOK_BATCH_MAX];
-    uint32_t                   count = gather_lane(a, n, states);
-    struct hook_state          state = hook_state_of(states[0]);
-    struct hook_post           post  = {0};
-    bool     is_first = n->debt.lamport != 0 && !dates_from_cut(a, n); /* the usual id will do */
-    uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
-    if (hook_post_shape_and_make(&post, o, states, count, is_first && count == 1 ? 0 : tag)) {
-        hook_flaps_doubt(a->owner.flaps, mono_after(server_now(a->server), o->timeout_ms));
-        a->merged_count  = count - 1;
-        a->sending       = state;
-        a->sending.lane  = find_lane(a, n);
-        a->sending_point = (struct mark){0};
-        post.is_outdated = are_corrections_outdated;
-        list_remove(&n->wrong_link);
-        list_push_back(&a->wrong, &n->wrong_link);
-        hook_post_send(&post, o, a->client, on_answer, a);
-    } else if (count > 1) {
-        a->retry_ms = o->retry_ms;
-    } else {
-        drop_note(a, n);
-    }
-    hook_post_fini(&post);
-}
-
-static void
-send_next_correction(struct hook_audit *a)
-{
     LIST_EACH(node, &a->wrong)
     {
-        struct note *n = LIST_OF(node, struct note, wrong_link);
-        if (mono_reached(server_now(a->server),
-                         hook_merge_due_time(a->owner.merger, find_lane(a, n)))) {
-            send_correction(a, n);
-            return;
-        }
+        const struct note *n = LIST_OF(node, struct note, wrong_link);
+        if (q->correction_count >= most || are_states_outdated(a))
+            break;
+        struct hook_state state = hook_state_of(n->present->entry);
+        const bool        is_first =
+            n->debt.lamport != 0 && !dates_from_cut(a, n); /* the usual id will do */
+        state.lane = find_lane(a, n);
+        queue_correction(a, n->present->entry, state,
+                         is_first ? 0 : a->salt + n->accepted_at.ms + state.topic + state.lamport);
     }
-    a->retry_at = mono_after(server_now(a->server), ROUND_MS / 2);
-}
-
-static void
-send_point(struct hook_audit *a)
-{
-    const struct hook_options *o     = *a->owner.options;
-    struct entry               e     = *hook_points_next(&a->points);
-    const struct hook_state    state = {.topic = hook_points_subject(&e)};
-    struct hook_post           post  = {0};
-    a->sending_point                 = e.mark;
-    if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
-        hook_post_make_extra(&post, o, &e, a->salt + server_now(a->server).ms)) {
-        a->sending = state;
-        hook_post_send(&post, o, a->client, on_answer, a);
-    } else {
-        end_correction(a, state, false);
+    for (bool is_new = true;
+         is_new && !list_is_empty(&a->points.due) && q->correction_count < most;) {
+        const struct entry *point = hook_points_next(&a->points);
+        is_new =
+            queue_correction(a, point, (struct hook_state){.topic = hook_points_subject(point)},
+                             a->salt + server_now(a->server).ms);
     }
-    hook_post_fini(&post);
-}
-
-void
-hook_audit_end_backoff(struct hook_audit *a)
-{
-    a->retry_at = (struct mono){0};
 }
 
 uint64_t
@@ -557,12 +508,6 @@ hook_audit_backlog(const struct hook_audit *a)
         count++;
     }
     return count;
-}
-
-bool
-hook_audit_is_failing(const struct hook_audit *a)
-{
-    return a->retry_ms > 0 && !(list_is_empty(&a->wrong) && list_is_empty(&a->points.due));
 }
 
 /* ---- rounds ---- */
@@ -652,21 +597,6 @@ compare_with_note(struct hook_audit *a, struct page *page)
     }
     plan_correction(a, n, page);
     return true;
-}
-
-static struct page *
-copy_to_page(const struct entry *e)
-{
-    struct page  *page = blob_new(sizeof *page + hook_cache_size_of(e));
-    struct entry *copy = (struct entry *)(page + 1);
-    uint8_t      *text = (uint8_t *)(copy + 1);
-    *page              = (struct page){.entry = copy, .count = 1};
-    *copy              = (struct entry){.mark = e->mark, .lamport = e->lamport, .wall = e->wall};
-    copy->origin       = str_copy(&text, e->origin);
-    copy->topic        = str_copy(&text, e->topic);
-    copy->headers      = str_copy(&text, e->headers);
-    copy->body         = str_copy(&text, e->body);
-    return page;
 }
 
 void
@@ -768,16 +698,16 @@ on_piece_read(struct newest_scan *newest)
 {
     struct scan       *scan      = (struct scan *)newest;
     struct hook_audit *a         = scan->audit;
-    bool               is_wanted = a && server_stop_phase(a->server) == STOP_NONE;
+    bool               is_needed = a && server_stop_phase(a->server) == STOP_NONE;
     for (uint32_t i = 0; i < newest->count; i++)
-        if (!is_wanted ||
+        if (!is_needed ||
             !(posts_without_disk(a) ? take_stranded_state : compare_with_note)(a, newest->page[i]))
             page_drop(newest->page[i]);
-    if (is_wanted && newest->err == ERR_MORE) {
+    if (is_needed && newest->err == ERR_MORE) {
         server_scan_newest(a->server, newest);
         return;
     }
-    if (is_wanted && newest->err == ERR_OK && !posts_without_disk(a))
+    if (is_needed && newest->err == ERR_OK && !posts_without_disk(a))
         end_round(a);
     if (a)
         a->scan = NULL;
@@ -824,6 +754,8 @@ begin_round(void *ctx)
         server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
     settle_debts(a);
     save_notes(a);
+    if (a->owner.queue->correction_count > 0) /* those that fail must hold up no others */
+        queue_corrections(a);
     if (list_is_empty(&a->notes) && list_is_empty(&a->cover.rows) && !a->is_stalled &&
         a->diskless_since.ms == MONO_NEVER.ms)
         return;
@@ -845,7 +777,7 @@ hook_audit_set_diskless(struct hook_audit *a, bool is_diskless)
 }
 
 void
-hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
+hook_audit_turn(struct hook_audit *a, bool is_stalled)
 {
     if (server_stop_phase(a->server) != STOP_NONE) {
         settle_debts(a);
@@ -861,12 +793,8 @@ hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
     if (!list_is_empty(&a->points.owed) && a->timer.slot == 0)
         server_timer(a->server, &a->timer, mono_after(server_now(a->server), ROUND_MS));
     a->has_outdated_corrections |= hook_may_be_replaced(a->server);
-    while (!list_is_empty(&a->wrong) && may_send && !are_corrections_outdated(a) &&
-           a->sending.topic == 0 && mono_reached(server_now(a->server), a->retry_at))
-        send_next_correction(a);
-    while (!list_is_empty(&a->points.due) && may_send && a->sending.topic == 0 &&
-           mono_reached(server_now(a->server), a->retry_at))
-        send_point(a);
+    if (a->owner.queue->correction_count == 0)
+        queue_corrections(a);
 }
 
 /* ---- beginning and end ---- */
@@ -877,7 +805,6 @@ hook_audit_new(struct hook_audit_owner owner)
     struct hook_audit *a = mem_new(sizeof *a);
     a->server            = owner.worker->server;
     a->owner             = owner;
-    a->client            = http_client_new(a->server->loop);
     a->salt              = entropy_u64();
     a->diskless_since    = MONO_NEVER;
     a->timer             = (struct loop_timer){.fire = begin_round, .ctx = a};
@@ -899,13 +826,11 @@ hook_audit_free(struct hook_audit *a)
         save_notes(a);
     if (a->scan)
         a->scan->audit = NULL;
-    http_client_free(a->client);
     loop_timer_stop(a->server->loop, &a->timer);
     vector_fini(&a->announced);
     vector_fini(&a->healed);
     map_fini(&a->by_topic);
     hook_cover_fini(&a->cover);
     hook_points_fini(&a->points);
-    mem_free(a->merged);
     mem_free(a);
 }

@@ -11,7 +11,8 @@
  * *note* of the last posted state of each topic, and compares the notes with the newest states in
  * its log.  If they differ and the group has finished the newest state, the broker posts that state
  * again as a *correction*, even if it does not run the hook any more.  At worst, the endpoint hears
- * the truth twice.
+ * the truth twice.  A correction is a job in the hook's queue, so it shares the hook's retries, but
+ * it never becomes a dead letter.
  *
  * A broker *owes* each state that it stores, whether or not it runs the hook.  The debt ends when
  * the group finishes the state while the log still has it.  If retention comes first, during an
@@ -45,8 +46,7 @@ struct hook_audit_owner {
     const struct own_worker          *worker;
     const struct hook_options *const *options;
     struct failure_tally             *failures;
-    struct hook_merger               *merger;
-    struct hook_flaps                *flaps;
+    struct hook_queue                *queue;
 };
 struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
 void               hook_audit_free(struct hook_audit *a);
@@ -63,14 +63,19 @@ void hook_audit_on_dead(struct hook_audit *a, const struct hook_job *job);
 void hook_audit_on_batch(struct hook_audit *a, const struct batch *batch);
 /* Says whether this broker runs the hook without a working disk.  Call it before each turn. */
 void hook_audit_set_diskless(struct hook_audit *a, bool is_diskless);
-/* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause, and
- * `is_stalled` is true while messages wait because requests fail. */
-void hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled);
-/* Ends the wait after a failed correction, because the endpoint may be another one now. */
-void hook_audit_end_backoff(struct hook_audit *a);
+/* Call it in each turn of the loop.  `is_stalled` is true while messages wait because requests
+ * fail.
+ */
+void hook_audit_turn(struct hook_audit *a, bool is_stalled);
+
+/* Returns true if a correction is still to be posted now.  Otherwise the caller removes the job,
+ * and the audit adds another one when that is due. */
+bool hook_audit_confirms(struct hook_audit *a, const struct hook_job *job);
+/* Returns true if the correction dates from before a stall, and must not leave. */
+bool hook_audit_is_outdated(const struct hook_audit *a, const struct hook_job *job);
+/* The endpoint has accepted or rejected this correction. */
+void hook_audit_on_corrected(struct hook_audit *a, const struct hook_job *job, bool is_accepted);
 /* Returns the number of corrections that the endpoint has not accepted yet. */
 uint64_t hook_audit_backlog(const struct hook_audit *a);
-/* Returns whether a correction waits, and the last request for one has failed. */
-bool hook_audit_is_failing(const struct hook_audit *a);
 
 #endif

@@ -98,7 +98,7 @@ hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry
 void
 hook_cache_drop(struct hook_cache *c, struct hook_job *job)
 {
-    if (!job->message)
+    if (!job->message || job->correction)
         return;
     c->bytes -= hook_cache_size_of(job->message);
     mem_free(job->message);

@@ -1,6 +1,7 @@
 #include "automation/hooks/hook_queue.h"
 
 #include "base/mem.h"
+#include "core/types/page.h"
 
 #define JOB_OF(node) LIST_OF(node, struct hook_job, link)
 #define AT_ONCE ((struct mono){0})
@@ -53,6 +54,24 @@ hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now)
 }
 
 void
+hook_queue_add_correction(struct hook_queue *q, struct page *page, struct hook_state state,
+                          uint64_t tag, struct wall now)
+{
+    struct hook_job *job = mem_new(sizeof *job);
+    *job                 = (struct hook_job){.correction = page,
+                                             .tag        = tag,
+                                             .state      = state,
+                                             .lane       = state.lane,
+                                             .batch_max  = state.lane != 0 ? UINT32_MAX : 1,
+                                             .published  = now,
+                                             .message    = (struct entry *)(uintptr_t)page->entry};
+    list_init(&job->fetch_link);
+    list_push_back(&q->jobs, &job->link);
+    q->correction_count++;
+    q->wake_at = AT_ONCE;
+}
+
+void
 hook_queue_remove(struct hook_queue *q, struct hook_job *job)
 {
     list_remove(&job->link);
@@ -61,8 +80,9 @@ hook_queue_remove(struct hook_queue *q, struct hook_job *job)
         if (JOB_OF(node)->subject == job->subject)
             JOB_OF(node)->held_until = AT_ONCE;
     list_remove(&job->fetch_link);
+    --*(job->correction ? &q->correction_count : &q->count);
+    page_drop(job->correction);
     mem_free(job);
-    q->count--;
     q->wake_at = AT_ONCE;
 }
 
@@ -251,8 +271,8 @@ hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
 
 /* A proxy also answers 404 while its backend restarts.  So beyond the usual limit, the interval
  * grows slowly, and stays at about a quarter of the outage. */
-uint64_t
-hook_probe_next_ms(uint64_t last_ms, bool is_missing)
+static uint64_t
+next_probe_ms(uint64_t last_ms, bool is_missing)
 {
     return is_missing && last_ms >= HOOK_PROBE_MS_MAX
                ? lesser(last_ms + last_ms / 4, HOOK_MISSING_MS_MAX)
@@ -268,7 +288,7 @@ enter_state(struct hook_queue *q, enum endpoint_state state, struct mono now, ui
     if (state != ENDPOINT_UP) {
         q->probe_ms    = q->state == ENDPOINT_UP
                              ? lesser(q->retry_ms, HOOK_PROBE_MS_MAX)
-                             : hook_probe_next_ms(q->probe_ms, state == ENDPOINT_MISSING);
+                             : next_probe_ms(q->probe_ms, state == ENDPOINT_MISSING);
         q->down_at     = now;
         q->down_serial = q->serial;
     }
@@ -292,7 +312,7 @@ judge_unknown_cause(struct hook_queue *q, struct mono now, struct hook_outcome o
         return VERDICT_FAILED_ATTEMPT;
     /* Even a failure that counts adds to `failures`.  Otherwise one success in the middle of an
      * outage would make all waiting messages look bad. */
-    bool counts    = is_up && count == 1 && is_overtaken(q, jobs[0]);
+    bool counts    = is_up && count == 1 && is_overtaken(q, jobs[0]) && !jobs[0]->correction;
     bool is_silent = outcome.result == HOOK_UNANSWERED && q->accepted_serial < outcome.serial;
     if (!is_up || ++q->failures >= HOOK_FAILURES_MAX || (is_silent && !counts))
         enter_state(q, outcome.result == HOOK_MISSING ? ENDPOINT_MISSING : ENDPOINT_FAILING, now,
@@ -300,7 +320,7 @@ judge_unknown_cause(struct hook_queue *q, struct mono now, struct hook_outcome o
     if (counts)
         return VERDICT_FAILED_ATTEMPT;
     for (uint32_t i = 0; i < count; i++) {
-        if (jobs[i]->first_failure == 0)
+        if (jobs[i]->first_failure == 0 || jobs[i]->correction) /* which has no last attempt */
             jobs[i]->first_failure = outcome.serial;
         jobs[i]->last_failure = outcome.serial;
         jobs[i]->retry_at     = mono_after(now, q->retry_ms);

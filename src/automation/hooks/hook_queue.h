@@ -25,7 +25,8 @@
  * as one message does, and is halved only when it is to blame.  The halves do not wait for the
  * lane.  The all-clear of a flapping alarm stays behind until it is due (hook_flaps.h).
  *
- * A job is one message that the hook has leased.  The queue does no I/O and reads no clock. */
+ * A job is one message that the hook has leased, or a correction (hook_audit.h).  A correction goes
+ * alone or with its lane, and has no subject.  The queue does no I/O and reads no clock. */
 #ifndef SERVER_HOOKS_HOOK_QUEUE_H
 #define SERVER_HOOKS_HOOK_QUEUE_H
 
@@ -80,8 +81,11 @@ struct hook_state {
 struct hook_job {
     struct list      link;
     struct own_lease lease;
-    bool             is_busy; /* it is part of a request */
-    uint32_t         batch_max;
+    /* A correction has no lease, but a page with its message, and a tag for hook_post.h. */
+    struct page *correction;
+    uint64_t     tag;
+    bool         is_busy; /* it is part of a request */
+    uint32_t     batch_max;
     /* The serials of its first and latest request that failed for an unknown cause; 0: none. */
     uint64_t    first_failure, last_failure;
     struct mono retry_at; /* or, before its first request, the end of its wait for a batch */
@@ -105,9 +109,9 @@ struct hook_job {
 struct hook_queue {
     uint32_t    parallel, batch;
     uint64_t    retry_ms, wait_ms;
-    struct list jobs; /* in the order of their leases */
-    uint32_t    count;
-    struct mono wake_at;    /* hook_queue_pick() finds nothing before this time */
+    struct list jobs;                    /* in the order of their leases */
+    uint32_t    count, correction_count; /* the former leaves the corrections out */
+    struct mono wake_at;                 /* hook_queue_pick() finds nothing before this time */
     bool        has_waited; /* until the next request, new jobs do not wait for a batch */
 
     struct hook_flaps  flaps;
@@ -132,6 +136,9 @@ void hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batc
 uint32_t hook_queue_capacity(const struct hook_queue *q);
 /* The new job is due after `wait_ms`, or as soon as a whole batch waits. */
 void hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now);
+/* Adds a job that is due at once, and takes the page over. */
+void hook_queue_add_correction(struct hook_queue *q, struct page *page, struct hook_state state,
+                               uint64_t tag, struct wall now);
 /* Frees the job. */
 void hook_queue_remove(struct hook_queue *q, struct hook_job *job);
 /* Lets a busy job wait again at its old place. */
@@ -152,9 +159,6 @@ bool hook_queue_is_deferred(const struct hook_queue *q, const struct hook_job *j
  * Returns 0 and sets `wake_at` if no request is due. */
 uint32_t hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
                          struct hook_job **jobs, uint32_t most);
-
-/* Returns the time until the next probe, after one that has followed a wait of `last_ms`. */
-uint64_t hook_probe_next_ms(uint64_t last_ms, bool is_missing);
 
 struct hook_outcome {
     uint64_t         serial; /* the value of q->serial right after hook_queue_pick() */

@@ -90,7 +90,7 @@ note_failure(struct hook_sender *h, const struct request *r,
     char        id[MARK_TEXT_BYTES];
     hook_post_note_failure(&h->failures, answer);
 
-    mark_text(r->job[0]->lease.mark, id);
+    mark_text(r->job[0]->correction ? r->job[0]->message->mark : r->job[0]->lease.mark, id);
     bool is_known = h->has_warned && h->warned_status == answer->status;
     if (result == HOOK_GONE && h->queue.state != ENDPOINT_GONE)
         tracef(TRACE_WARN,
@@ -140,7 +140,8 @@ hook_sender_report(const struct hook_sender *h, struct connector_report *report)
     if (is_paused(h))
         report->state = CONNECTOR_PAUSED;
     else
-        report->state = h->queue.state == ENDPOINT_UP && !hook_audit_is_failing(h->audit)
+        report->state = h->queue.state == ENDPOINT_UP &&
+                                (h->queue.correction_count == 0 || h->queue.failures == 0)
                             ? CONNECTOR_UP
                             : CONNECTOR_DOWN;
     report->backlog = h->queue.count + hook_audit_backlog(h->audit);
@@ -164,9 +165,20 @@ hook_sender_report(const struct hook_sender *h, struct connector_report *report)
 /* ---- the end of a request ---- */
 
 static void
+end_correction(struct hook_sender *h, struct hook_job *job, bool is_accepted)
+{
+    hook_audit_on_corrected(h->audit, job, is_accepted);
+    hook_queue_remove(&h->queue, job);
+}
+
+static void
 settle_job(struct hook_sender *h, struct hook_job *job, struct group_ending how)
 {
     const char *name = h->options->section->name;
+    if (job->correction) {
+        end_correction(h, job, false);
+        return;
+    }
     if (how.end == GROUP_REJECTED ||
         (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts)) {
         h->dead++;
@@ -209,8 +221,12 @@ finish_job(struct hook_sender *h, struct hook_job *job)
 static void
 accept_jobs(struct hook_sender *h, const struct request *r)
 {
-    h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
+        if (r->job[i]->correction) {
+            end_correction(h, r->job[i], true);
+            continue;
+        }
+        h->accepted++;
         hook_audit_on_accepted(h->audit, r->job[i]);
         hook_flaps_on_accepted(&h->queue.flaps, &r->job[i]->state, server_now(h->server));
         finish_job(h, r->job[i]);
@@ -447,12 +463,14 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
     for (uint32_t i = 0; i < r->count; i++) {
         struct hook_job    *job = r->job[i];
         const struct entry *e   = job->message;
-        if (job->has_ended) {
+        if (job->has_ended || (job->correction && !hook_audit_confirms(h->audit, job))) {
             hook_queue_remove(&h->queue, job);
         } else if (!e || kept == most ||
                    (kept > 0 && bytes + hook_cache_size_of(e) > BATCH_BYTES_MAX)) {
             most = kept;
             hook_queue_release(&h->queue, job);
+        } else if (job->correction) {
+            r->job[kept++] = job;
         } else if (entry_is_expired(e, server_wall(h->server)) ||
                    !own_worker_is_open(&h->worker, job->lease)) {
             settle_job(h, job, (struct group_ending){.end = GROUP_GONE});
@@ -478,7 +496,12 @@ static bool
 is_request_outdated(void *ctx)
 {
     const struct request *r = ctx;
-    return r->sender->has_doubtful_leases || hook_may_be_replaced(r->sender->server);
+    for (uint32_t i = 0; i < r->count; i++)
+        if (r->job[i]->correction
+                ? hook_audit_is_outdated(r->sender->audit, r->job[i])
+                : r->sender->has_doubtful_leases || hook_may_be_replaced(r->sender->server))
+            return true;
+    return false;
 }
 
 static int
@@ -493,13 +516,16 @@ send_request(struct hook_sender *h, struct request *r)
 {
     struct hook_post    post;
     const struct entry *messages[HOOK_BATCH_MAX];
+    uint64_t            tag = 0;
     CHECK(r->count > 0);
     if (r->lane != 0)
         qsort(r->job, r->count, sizeof(struct hook_job *), compare_states);
-    for (uint32_t i = 0; i < r->count; i++)
+    for (uint32_t i = 0; i < r->count; i++) {
         messages[i] = r->job[i]->message;
-    if (caches_originals(h->options)
-            ? hook_post_shape_and_make(&post, h->options, messages, r->count, 0)
+        tag += r->job[i]->tag;
+    }
+    if (caches_originals(h->options) || r->job[0]->correction
+            ? hook_post_shape_and_make(&post, h->options, messages, r->count, tag)
             : hook_post_make(&post, h->options, messages, r->count, wall_now())) {
         for (uint32_t i = 0; i < r->count; i++)
             hook_cache_drop(&h->cache, r->job[i]);
@@ -543,8 +569,7 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
     struct hook_queue *q = &h->queue;
     hook_audit_set_diskless(h->audit, duty == DUTY_NO_DISK);
     duty = duty == DUTY_NO_DISK ? DUTY_GIVE_UP : duty;
-    hook_audit_turn(h->audit, duty == DUTY_GIVE_UP || !is_paused(h),
-                    q->count > 0 && (q->state != ENDPOINT_UP || q->failures > 0));
+    hook_audit_turn(h->audit, q->count > 0 && (q->state != ENDPOINT_UP || q->failures > 0));
     h->has_doubtful_leases =
         hook_may_be_replaced(h->server) || (h->has_doubtful_leases && q->count > 0);
     if (h->has_doubtful_leases) {
@@ -559,15 +584,16 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
     {
         send_if_fetched(h, REQUEST_OF(node), duty);
     }
-    for (struct request *r; duty == DUTY_SEND && (r = begin_request(h));)
-        send_if_fetched(h, r, duty);
     if (duty == DUTY_GIVE_UP)
         LIST_EACH(node, &q->jobs)
         {
             struct hook_job *job = LIST_OF(node, struct hook_job, link);
-            if (!job->is_busy)
+            if (!job->is_busy && !job->correction)
                 settle_job(h, job, (struct group_ending){.end = GROUP_BACK});
         }
+    /* A broker that has given its messages back still posts its corrections. */
+    for (struct request *r; duty != DUTY_WAIT && (r = begin_request(h));)
+        send_if_fetched(h, r, DUTY_SEND);
     if (duty != DUTY_SEND || (h->request_count == 0 && !h->may_settle_late) ||
         mono_reached(server_now(h->server), h->settle_at))
         settle_accepted(h);
@@ -575,7 +601,7 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
     uint32_t held     = q->count + h->unsettled_count;
     own_worker_ask(&h->worker, capacity > held ? capacity - held : 0);
     loop_timer_set(h->server->loop, &h->timer,
-                   duty == DUTY_SEND ? mono_min(q->wake_at, h->settle_at) : MONO_NEVER);
+                   duty != DUTY_WAIT ? mono_min(q->wake_at, h->settle_at) : MONO_NEVER);
 }
 
 void
@@ -606,8 +632,8 @@ hook_sender_new(struct server *s, const char *group, const struct hook_options *
                                                 .on_deletion = on_deletion,
                                                 .ctx         = h};
     own_worker_add(s, &h->worker);
-    h->audit = hook_audit_new((struct hook_audit_owner){&h->worker, &h->options, &h->failures,
-                                                        &h->queue.merger, &h->queue.flaps});
+    h->audit =
+        hook_audit_new((struct hook_audit_owner){&h->worker, &h->options, &h->failures, &h->queue});
     hook_queue_init(&h->queue);
     hook_cache_init(&h->cache, &h->queue, &h->worker);
     list_init(&h->fetching);
@@ -627,8 +653,7 @@ hook_sender_configure(struct hook_sender *h, const struct hook_options *options)
     h->failure_warning_at = (struct mono){0};
     if (options->lines)
         options->lines->topics = &h->server->config->topics;
-    hook_cache_drop_all(&h->cache); /* the topic may have changed */
-    hook_audit_end_backoff(h->audit);
+    hook_cache_drop_all(&h->cache);                           /* the topic may have changed */
     hook_flaps_doubt(&h->queue.flaps, server_now(h->server)); /* the endpoint may be another one */
     hook_queue_configure(&h->queue, (uint32_t)options->parallel, hook_options_batch_size(options),
                          options->retry_ms, options->wait_ms);
