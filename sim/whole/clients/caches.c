@@ -106,6 +106,7 @@ take_publish(struct cache *c, const struct packet *p)
     if (p->payload.n > 0)
         CHECK(str_to_u64(p->payload, &value) && value < VALUES_MAX);
     c->content.repeat_count += value != 0 && c->content.has_got[value] && !p->is_retained;
+    world_count("caches: values sent again over MQTT", value != 0 && c->content.has_got[value]);
     c->content.has_got[value]                          = true;
     c->content.value[p->topic.p[p->topic.n - 1] - '0'] = (uint32_t)value;
     if (p->qos > 0)
