@@ -813,6 +813,17 @@ qos2_is_stored_twice_by_one(void)
 }
 
 static void
+qos2_is_stored_twice_after_a_visit(void)
+{
+    struct connection *c = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000);
+    struct message    *m = publish_by(c->client, MESSAGE_DATA, 2, T);
+    m->attempts->answer  = ANSWER_NONE;
+    move_at(move_at(c, T + 5000), T + 10000);
+    send_to(m, A, T + 10100);
+    store(m, A, T + 10101);
+}
+
+static void
 fail_commit(void)
 {
     add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 50);
@@ -1677,6 +1688,7 @@ static const struct damage damages[] = {
             stored_after_broken_commit),
     NOT_EXCUSED(qos2_is_stored_twice_by_one, stored_once, crash_in_commit),
     NOT_EXCUSED(qos2_is_stored_twice_by_one, stored_once, cut),
+    EXCUSED(qos2_is_stored_twice_after_a_visit, stored_once, cut, unacknowledged_stored_again),
     FORBIDDEN(log_is_reordered, stored_in_order),
     FORBIDDEN(connect_is_refused, connect_is_accepted),
     FORBIDDEN(client_is_stuck, client_is_served),

@@ -101,6 +101,20 @@ check_is_stored(struct judge *j, const struct message *m)
                   m->text, LETTER(a->broker), SECONDS(a->answered_at));
 }
 
+/* A broker that lacks the message forgets its identifier, and may pass the session back like that.
+ * The CONNECT moves the session even if the client does not wait for the answer. */
+static bool
+has_visited_other_side(const struct judge *j, const struct attempt *first,
+                       const struct attempt *again)
+{
+    for (const struct connection *c = first->connection; c && c != again->connection; c = c->next)
+        if (c->broker != first->broker &&
+            timeline_spread(j->timeline, first->broker, first->sent_at, c->broker, c->opened_at,
+                            BOUND_lost_with_disk) == SPREAD_HELD_UP)
+            return true;
+    return false;
+}
+
 /* Was the broker of a repeated QoS 2 PUBLISH unable to learn of the earlier attempt? */
 static bool
 could_not_ask(const struct judge *j, const struct attempt *first, const struct attempt *again)
@@ -112,7 +126,7 @@ could_not_ask(const struct judge *j, const struct attempt *first, const struct a
             SPREAD_HELD_UP)
         return true;
     if (first->broker == again->broker)
-        return false;
+        return has_visited_other_side(j, first, again);
     return timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to) ||
            timeline_began(t, CRASHES, 1u << first->broker, from, from + LATENCY_MS);
 }
