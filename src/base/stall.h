@@ -22,12 +22,11 @@ enum {
 };
 
 struct stall_watch {
-    struct mono ran_at;       /* the last call of stall_notice() */
-    struct mono due;          /* when the process wants to run; the engine keeps this up to date */
-    struct mono recovered_at; /* the end of the recovery from the last stall */
-    struct mono calm_at;      /* STALL_CALM_MS after the last stall */
-    uint64_t    last_ms;      /* the length of that stall */
-    uint64_t    repeated_ms;  /* the sum of the stalls since the last calm, without the first */
+    struct mono ran_at;      /* the last call of stall_notice() */
+    struct mono due;         /* when the process wants to run; the engine keeps this up to date */
+    struct mono woke_at;     /* the end of the last stall */
+    uint64_t    last_ms;     /* the length of that stall */
+    uint64_t    repeated_ms; /* the sum of the stalls since the last calm, without the first */
 };
 
 /* Returns true if the process has not run for longer than STALL_MS.  It may merely have been idle
@@ -46,11 +45,12 @@ stall_notice(struct stall_watch *w, struct mono now)
     w->ran_at        = now;
     if (late_ms <= STALL_MS)
         return 0;
-    w->repeated_ms  = mono_reached(w->due, w->calm_at) ? 0 : w->repeated_ms + late_ms;
-    w->last_ms      = late_ms;
-    w->calm_at      = mono_after(now, STALL_CALM_MS);
-    w->due          = now;
-    w->recovered_at = mono_after(now, STALL_RECOVERY_MS);
+    w->repeated_ms = w->last_ms == 0 || mono_since(w->due, w->woke_at) >= STALL_CALM_MS
+                         ? 0
+                         : w->repeated_ms + late_ms;
+    w->last_ms     = late_ms;
+    w->due         = now;
+    w->woke_at     = now;
     return late_ms;
 }
 
@@ -58,13 +58,26 @@ stall_notice(struct stall_watch *w, struct mono now)
 static inline bool
 stall_is_recent(const struct stall_watch *w, struct mono now)
 {
-    return mono_since(now, w->due) > STALL_MS || !mono_reached(now, w->recovered_at);
+    return mono_since(now, w->due) > STALL_MS ||
+           (w->last_ms > 0 && mono_since(now, w->woke_at) < STALL_RECOVERY_MS);
+}
+
+/* Input that the process has read at `read_at` may have waited through a stall, before or after
+ * that read.  Returns how old it may then be, and otherwise 0. */
+static inline uint64_t
+stall_input_age_ms(const struct stall_watch *w, struct mono read_at, struct mono now)
+{
+    if (mono_since(now, w->due) > STALL_MS)
+        return mono_since(now, mono_min(read_at, w->due));
+    return mono_since(read_at, w->woke_at) > STALL_MS || w->last_ms == 0
+               ? 0
+               : mono_since(now, mono_min(read_at, (struct mono){w->woke_at.ms - w->last_ms}));
 }
 
 static inline bool
 stall_is_chronic(const struct stall_watch *w, struct mono now)
 {
-    return w->repeated_ms >= STALL_CHRONIC_MS && !mono_reached(now, w->calm_at);
+    return w->repeated_ms >= STALL_CHRONIC_MS && mono_since(now, w->woke_at) < STALL_CALM_MS;
 }
 
 #endif

@@ -112,6 +112,8 @@ bool server_has_caught_up(const struct server *s);
 /* Returns true if this process has just stood still, and has not had the time to hear from its
  * peers since (base/stall.h). */
 bool server_has_stalled(const struct server *s);
+/* Returns stall_input_age_ms() for something that this process has read at that time. */
+uint64_t server_input_age_ms(const struct server *s, struct mono read_at);
 /* Returns true if its stalls are chronic, and the last one was shorter than `stall_ms_max`. */
 bool server_keeps_stalling(const struct server *s, uint64_t stall_ms_max);
 

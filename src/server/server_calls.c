@@ -216,6 +216,12 @@ server_has_stalled(const struct server *s)
     return s->stall && stall_is_recent(s->stall, server_now(s));
 }
 
+uint64_t
+server_input_age_ms(const struct server *s, struct mono read_at)
+{
+    return s->stall ? stall_input_age_ms(s->stall, read_at, server_now(s)) : 0;
+}
+
 bool
 server_keeps_stalling(const struct server *s, uint64_t stall_ms_max)
 {

@@ -495,6 +495,44 @@ SCENARIO(a_connect_that_was_abandoned_during_its_takeover_has_no_will)
     expect_state("asleep");
 }
 
+/* The broker cannot see that the client has given up if the end of the connection is lost. */
+SCENARIO(a_connect_that_has_waited_through_a_stall_does_not_outrank_a_later_one)
+{
+    start_cluster(2);
+    machine_pause(A);
+    world_run_for(5000);
+    struct actor *lamp = dials(A, LAMP " clean keep_alive=10");
+    world_run_for(2000);
+    vanishes(lamp);
+    lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    world_run_for(120000);
+    machine_resume(A);
+    world_run_for(60000);
+    expect_state("asleep");
+}
+
+/* A client that has only been patient would lose its will to the state of an earlier connection. */
+SCENARIO(a_client_that_speaks_after_a_stall_has_the_latest_connection)
+{
+    start_cluster(2);
+    machine_pause(A);
+    world_run_for(5000);
+    struct actor *lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    lamp = dials(A, LAMP " clean keep_alive=10");
+    world_run_for(2000);
+    machine_resume(A);
+    receives(lamp, "CONNACK");
+    sends(lamp, "PINGREQ");
+    receives(lamp, "PINGRESP");
+    resets(lamp);
+    world_run_for(60000);
+    expect_state("offline");
+}
+
 /* ---- the true state ---- */
 
 /* New subscribers would get no state once the dead broker was back. */

@@ -27,6 +27,7 @@ struct mqtt_takeover {
     struct list  in;            /* link in mqtt_restart.waiting */
     struct list  run_link;      /* link in mqtt_restart.asking or .answered */
     uint64_t     key;           /* hash of the client id */
+    struct mono  read_at;       /* of the CONNECT */
     struct mono  login_wait_at; /* when the login began to wait; 0 if it has not */
     bool         is_asked, is_answered, is_stale, is_owner_checked, is_unpacked;
     bool         is_here;  /* the client had another connection here, so no broker was asked */
@@ -175,6 +176,14 @@ mqtt_takeover_is_abandoned(const struct conn *c, const struct mqtt_conn *m)
     return m->takeover && is_abandoned(c, m);
 }
 
+uint64_t
+mqtt_takeover_doubtful_ms(const struct conn *c, const struct mqtt_conn *m)
+{
+    return m->takeover && m->is_connect_last && server_has_others(conn_server(c))
+               ? server_input_age_ms(conn_server(c), m->takeover->read_at)
+               : 0;
+}
+
 /* Would this CONNECT leave no trace?  A health check sends such a packet, and may close its half of
  * the connection before it reads CONNACK. */
 static bool
@@ -251,8 +260,9 @@ static struct mqtt_takeover *
 takeover_of(struct conn *c, struct mqtt_conn *m)
 {
     if (!m->takeover) {
-        m->takeover       = mem_new(sizeof *m->takeover);
-        m->takeover->conn = c;
+        m->takeover          = mem_new(sizeof *m->takeover);
+        m->takeover->conn    = c;
+        m->takeover->read_at = server_now(conn_server(c));
         list_init(&m->takeover->in);
         list_init(&m->takeover->run_link);
     }

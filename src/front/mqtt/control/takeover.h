@@ -77,5 +77,8 @@ void mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s);
 /* Returns true if the client has hung up during its takeover.  Its session has moved all the same,
  * but the connection must get no will, which could outrank the state of a later connection. */
 bool mqtt_takeover_is_abandoned(const struct conn *c, const struct mqtt_conn *m);
+/* The end of an abandoned connection may be lost.  Returns how long ago the client may have given
+ * up, if its CONNECT has waited through a stall, and otherwise 0. */
+uint64_t mqtt_takeover_doubtful_ms(const struct conn *c, const struct mqtt_conn *m);
 
 #endif

@@ -523,6 +523,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     s->expiry_s = session_expiry(c, k);
     s->conn     = c;
     m->session  = s;
+    mqtt_will_backdate(s, mqtt_takeover_doubtful_ms(c, m));
     mqtt_takeover_finish(m, s);
     /* If all brokers were reachable and none had the session, no earlier publish awaits PUBREL. */
     if (!is_present && !s->ownership.in_partition)

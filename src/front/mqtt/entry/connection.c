@@ -30,6 +30,7 @@
 #include "front/mqtt/preparse.h"
 #include "front/mqtt/share/share.h"
 #include "front/mqtt/wills/births.h"
+#include "front/mqtt/wills/will.h"
 #include "front/websocket.h"
 
 enum {
@@ -237,6 +238,8 @@ handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken
             return e;
         if (e != ERR_OK)
             return refuse_packet(c, m, &p, bytes_max);
+        if (m->is_connect_last && m->session)
+            mqtt_will_on_first_packet(m->session);
         m->is_connect_last = !m->session && used == rest.n;
         bool is_large      = p.type == MQTT_PUBLISH && p.publish.payload.n >= UNCOPIED_BYTES_MIN &&
                         in.p == buf_str(&m->in).p;

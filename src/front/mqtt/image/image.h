@@ -94,7 +94,8 @@ struct stored_will {
     uint32_t   delay_s; /* Will Delay Interval */
 
     /* The other members serve the modules in front/mqtt/wills. */
-    bool is_restored; /* the will was read from the disk at startup */
+    bool is_backdated; /* see mqtt_will_backdate() */
+    bool is_restored;  /* the will was read from the disk at startup */
     /* Not 0 while the session is outranked: the client has yet to speak so many times after
      * outranked_at. */
     uint8_t     owed_packets;

@@ -39,6 +39,15 @@ mqtt_rank_next(struct mqtt_server *mqtt)
     return rank;
 }
 
+uint64_t
+mqtt_rank_of_past(struct mqtt_server *mqtt, uint64_t age_ms)
+{
+    const uint64_t wall_ms = (uint64_t)server_wall(mqtt->server).ms;
+    return wall_ms > age_ms && wall_ms < RANK_MAX >> RANK_MS_BITS
+               ? (wall_ms - age_ms) << RANK_MS_BITS
+               : mqtt_rank_next(mqtt);
+}
+
 struct str
 mqtt_rank_add(struct mqtt_server *mqtt, struct str headers, uint64_t client, uint64_t rank)
 {

@@ -41,6 +41,8 @@ mqtt_rank_is_will(uint64_t rank)
 
 /* Returns the rank for a new connection, which is even and above all that this broker knows. */
 uint64_t mqtt_rank_next(struct mqtt_server *mqtt);
+/* Returns the rank that a connection would have got `age_ms` ago, by the wall clock alone. */
+uint64_t mqtt_rank_of_past(struct mqtt_server *mqtt, uint64_t age_ms);
 
 /* Makes sure that later connections to this broker rank above `rank`. */
 void mqtt_rank_observe(struct mqtt_server *mqtt, uint64_t rank);

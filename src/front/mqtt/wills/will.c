@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/claim.h"
+#include "front/mqtt/wills/rank.h"
 #include "front/mqtt/wills/states.h"
 #include "front/mqtt/wills/wills.h"
 
@@ -146,6 +147,27 @@ mqtt_session_send_will(struct mqtt_session *s)
     else if (s->will->owed_packets > 0)
         mqtt_session_drop_will(s);
     return !s->will || mqtt_session_publish_will(s, NULL) != ERR_BUSY;
+}
+
+void
+mqtt_will_backdate(struct mqtt_session *s, uint64_t age_ms)
+{
+    if (!s->will || age_ms == 0)
+        return;
+    s->will->rank         = mqtt_rank_of_past(server_mqtt(s->server), age_ms);
+    s->will->is_backdated = true;
+}
+
+void
+mqtt_will_on_first_packet(struct mqtt_session *s)
+{
+    if (!s->will || !s->will->is_backdated)
+        return;
+    s->will->is_backdated = false;
+    s->will->owed_packets = 0;
+    s->will->rank         = mqtt_rank_next(server_mqtt(s->server));
+    mqtt_will_replicate(s);
+    mqtt_save_will(s);
 }
 
 void

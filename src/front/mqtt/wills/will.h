@@ -43,6 +43,12 @@ enum err mqtt_session_publish_will(struct mqtt_session *s, struct conn *c);
  * 5 s, unless it learns of a later connection, or that another broker has resolved the will. */
 void mqtt_session_hold_will(struct mqtt_session *s);
 
+/* Ranks the will of a new connection as if that had begun `age_ms` ago, until the client speaks. So
+ * a CONNECT that its client gave up long ago cannot outrank the client's later connections.  With
+ * 0, or without a will, nothing happens. */
+void mqtt_will_backdate(struct mqtt_session *s, uint64_t age_ms);
+/* Call this before the first packet after CONNECT is handled. */
+void mqtt_will_on_first_packet(struct mqtt_session *s);
 /* Call this when a client has connected, and s->will is set.  Has the will saved and replicated.
  * The last word of earlier connections (states.h) is forgotten, unless the new will has the same
  * topic; the first birth then does that. */
