@@ -37,9 +37,11 @@ export interface PublishOptions {
   retain?: boolean;
   /** The content type. */
   type?: string;
+  /** Names and values to store with the message. */
   meta?: Record<string, string>;
   /** The lifetime of the message, in whole seconds. */
   expire?: Duration;
+  /** The broker stores the message now, and publishes it after this time. */
   delay?: Duration;
 }
 
@@ -52,7 +54,9 @@ export interface Draft extends PublishOptions {
 export interface Receipt {
   /** Absent if the message was delivered without being stored. */
   id?: string;
+  /** How many brokers have the message on disk. */
   copies: number;
+  /** follow() and read() continue after this message if you pass them this cursor. */
   cursor: string;
   /** False if the broker lacked this client's previous message, so that readers may get the two out of order. */
   causal: boolean;
@@ -66,16 +70,23 @@ export interface Message {
   /** Absent if the message is not stored. */
   readonly id?: string;
   readonly topic: string;
+  /** The body as it was sent. */
   readonly bytes: Uint8Array;
   /** The body as UTF-8, with U+FFFD for invalid bytes. */
   readonly text: string;
+  /** Parses the body as JSON. */
   json<T = any>(): T;
+  /** When a broker accepted the message. */
   readonly time: Date;
+  /** The content type. */
   readonly type?: string;
+  /** How the body is compressed, if the publisher has said so. */
   readonly encoding?: string;
+  /** The names and values that were published with the message. */
   readonly meta: Record<string, string>;
+  /** The message was published as its topic's retained value. */
   readonly retain: boolean;
-  /** The message is retained, but has lost against one that came earlier. */
+  /** The message is retained, but one that came earlier remains the topic's value. */
   readonly outranked: boolean;
   /** The message has arrived after one that may depend on it. */
   readonly late: boolean;
@@ -91,7 +102,7 @@ export interface Message {
 }
 
 export interface Job extends Message {
-  /** Counts from 1. */
+  /** The number of this attempt, from 1. */
   readonly attempt: number;
   /** Aborts when the worker is stopped, the lease is lost or the time is up. A long job may then give up by throwing. */
   readonly signal: AbortSignal;
@@ -112,11 +123,15 @@ export interface JobInfo extends Message {
   readonly worker?: string;
   /** That worker's broker. */
   readonly broker?: string;
+  /** When the running attempt began. */
   readonly leasedAt?: Date;
+  /** When its lease expires, unless the worker extends it. */
   readonly leaseEnds?: Date;
+  /** The earliest time for the next attempt. */
   readonly nextAttempt?: Date;
   /** Why the last attempt failed. */
   readonly reason?: string;
+  /** When the last attempt failed. */
   readonly failedAt?: Date;
   /** The id of the job's dead letter. */
   readonly letterId?: string;
@@ -138,6 +153,7 @@ export interface JobsOptions extends Abortable {
 /** What a call has done to one job. */
 export interface JobChange {
   id: string;
+  /** The job's state before the call. */
   was: JobState;
   /** False if the job's state did not suit the call. */
   changed: boolean;
@@ -147,8 +163,11 @@ export interface JobChange {
 
 /** The messages `stream-from` to `stream-to` were removed or lost before the reader got them. */
 export interface Gap {
+  /** The first part of the missing messages' ids. */
   stream: string;
+  /** The number of the first missing message. */
   from: number;
+  /** The number of the last missing message. */
   to: number;
   /** Continues after the gap. */
   cursor: string;
@@ -193,12 +212,13 @@ export interface GroupOptions extends Abortable {
   lease?: Duration;
   /** The delay before the second attempt. */
   retry?: Duration;
+  /** How many attempts a job gets before it becomes a dead letter. */
   attempts?: number;
   /** Keeps jobs in order if their topics share this many levels. */
   orderedBy?: number;
   /** The most jobs that all workers together hold; 1000 by default. */
   inFlight?: number;
-  /** The same for one connection; by default there is no limit. */
+  /** The most jobs that one connection holds; by default there is no limit. */
   perWorker?: number;
   /** Raises an alarm for new dead letters. */
   alarmDead?: boolean;
@@ -209,20 +229,28 @@ export interface GroupOptions extends Abortable {
 /** A group's settings and figures. The figures describe the whole cluster, and lag by a second or two. */
 export interface Group {
   name: string;
+  /** The group's topic filters. */
   topics: string[];
   paused: boolean;
-  /** Milliseconds. */
+  /** Milliseconds after which the jobs of a lost worker run again. */
   lease: number;
-  /** Milliseconds. */
+  /** Milliseconds before the second attempt. */
   retry: number;
+  /** How many attempts a job gets before it becomes a dead letter. */
   attempts: number;
+  /** The most jobs that all workers together may hold. */
   inFlight: number;
+  /** The most jobs that one connection may hold; 0 means no limit. */
   perWorker: number;
+  /** Jobs stay in order if their topics share this many levels; 0 means unordered. */
   orderedBy: number;
   /** The unfinished jobs: the sum of `waiting`, `leased` and `retrying`. */
   backlog: number;
+  /** The jobs that wait for their first attempt. */
   waiting: number;
+  /** The jobs that workers hold. */
   leased: number;
+  /** The jobs that wait for a further attempt. */
   retrying: number;
   /** The dead letters that nobody has retried. */
   dead: number;
@@ -258,7 +286,7 @@ export interface ServeOptions extends Pick<WorkOptions, "concurrency" | "jobTime
 
 /** A client of a cluster. The client stays with one broker until that broker fails, and then moves to the next. */
 export class Client {
-  /** @param brokers one or more URLs; "http://127.0.0.1:3000" by default */
+  /** Takes the URLs of one or more brokers; the default is "http://127.0.0.1:3000". */
   constructor(brokers?: string | URL | (string | URL)[], options?: ClientOptions);
   /**
    * Resolves when the message is stored. If the outcome is unknown, the client repeats the publish with its key.
@@ -290,11 +318,13 @@ export class Client {
   serve(filter: string, handler: (request: Job) => unknown, options?: ServeOptions): Promise<void>;
   /** Creates a work group, or changes the settings that you name. */
   createGroup(name: string, options?: GroupOptions): Promise<Group>;
-  /** Rejects with "no_group" if there is no such group. */
+  /** Resolves with a group's settings and figures, or rejects with "no_group". */
   group(name: string, options?: Abortable): Promise<Group>;
+  /** Resolves with the groups that this login may see. */
   groups(options?: Abortable): Promise<Group[]>;
   /** The group hands out no jobs until it is resumed. Workers can still settle theirs. */
   pauseGroup(name: string, options?: Abortable): Promise<void>;
+  /** Makes a paused group hand out jobs again. */
   resumeGroup(name: string, options?: Abortable): Promise<void>;
   /** Removes the group and its progress, which ends its workers with "no_group". */
   removeGroup(name: string, options?: Abortable): Promise<void>;
@@ -317,6 +347,7 @@ export class Client {
   discardDead(group: string, options?: Abortable): Promise<number>;
 }
 
+/** A call has failed, and the client will not repeat it. */
 export class HearsayError extends Error {
   constructor(code: string, message: string, details?: {status?: number; cause?: unknown});
   /** A code of the broker, or "unavailable", "too_few_copies", "gap", "no_reply", "request_failed" or "http_error". */
@@ -333,5 +364,6 @@ export class FinalFailure extends Error {}
 /** A handler throws this error to give its job back without counting an attempt. */
 export class RetryLater extends Error {
   constructor(delay?: Duration);
+  /** The time until the job runs again. By default, the group's `retry` decides. */
   delay?: Duration;
 }

@@ -58,12 +58,12 @@ class AsyncClient:
     ) -> None:
         """Takes the URLs of one or more brokers. The first call connects.
 
-        user, password: a login; without it and without a token, the client uses the host's entry in ~/.netrc
+        user, password: the login; without a login and a token, the client uses the host's entry in ~/.netrc
         token: a user's secret or a JSON Web Token; a function is called again when a broker refuses its last result
         tls: a context with your own certificate authority or client certificate
         timeout: seconds for which the client tries to publish, to settle a job, or to get a reply
         replies: the topic below which replies to requests arrive
-        json_default: turns a value that JSON lacks, such as a date, into one that it has, as `default` of json.dumps()
+        json_default: converts values that JSON cannot represent, such as dates, like `default` of json.dumps()
         worker_name: the name under which operators see this client's workers; HOST:PID by default, and "" sends none
         """
         urls, trust = [brokers] if isinstance(brokers, str) else list(brokers), Trust(tls)
@@ -158,7 +158,9 @@ class AsyncClient:
         acks: how many brokers must have the message on disk; 1 by default
         retain: makes the message the topic's retained value; an empty body clears that value
         type: the content type
+        meta: names and values to store with the message
         expire: the lifetime of the message, in whole seconds
+        delay: the broker stores the message now, and publishes it after this time
         """
         draft = Draft(topic, body, key=key, acks=acks, retain=retain, type=type, meta=meta, expire=expire, delay=delay)
         return await self._session().publisher.publish(draft)
@@ -194,10 +196,13 @@ class AsyncClient:
     ) -> AsyncGenerator[Message, None]:
         """Yields each message once, whichever brokers fail. By default, it begins when the iteration reaches a broker.
 
+        filter: one or more topic filters, in which + matches one level, and a final # all remaining ones
         cursor: the cursor of a message, or "earliest"; overrides `since` and `last`
-        since, last: begin this long ago, or with this many stored messages
+        since: begin this long ago, or at this time
+        last: begin with this many stored messages
         on_gap: is told of messages that are gone; without this function, a gap raises an error
-        on_progress: gets the cursor when it moves without a message; save it, or retention may overtake a quiet topic
+        on_progress: gets the cursor when it moves without a message; save it like a message's cursor, because on a
+            quiet topic an older one ends in a gap once retention has passed it
         """
         self._check_callback(on_gaps := on_gap or refuse_gap, "on_gap")
         if on_progress:
@@ -255,7 +260,7 @@ class AsyncClient:
         job_timeout: float | None = None,
         stop_timeout: float | None = None,
     ) -> None:
-        """Runs the group's jobs, and extends their leases. A job is done if the handler returns, and else it fails.
+        """Runs the group's jobs, and extends their leases. A job fails if the handler raises, and otherwise is done.
 
         Returns after drain(), or close() of the blocking client. A cancelled worker gives its running jobs back.
 
@@ -264,6 +269,7 @@ class AsyncClient:
         start: where a new group begins: "latest" by default, "earliest", or this long ago
         lease: the time after which the jobs of a lost worker run again
         retry: the delay before the second attempt
+        attempts: how many attempts a job gets before it becomes a dead letter
         ordered_by: keeps jobs in order if their topics share this many levels
         job_timeout: seconds after which a job fails
         stop_timeout: seconds after a stop at which running jobs go back without costing an attempt
@@ -302,11 +308,14 @@ class AsyncClient:
         alarm_dead: bool | None = None,
         alarm_after: Duration | None = None,
     ) -> Group:
-        """Creates a work group, or changes the given settings of an existing one. See also work().
+        """Creates a work group, or changes the given settings of an existing one.
 
-        in_flight, per_worker: the most jobs that are leased at once, in all and to one connection
+        work() explains the settings from `topic` to `ordered_by`.
+
+        in_flight: the most jobs that may be leased at once
+        per_worker: the most jobs that may be leased to one connection
         alarm_dead: raises the broker's alarm for new dead letters
-        alarm_after: raises it when a job has waited this long
+        alarm_after: raises the broker's alarm when a job has waited this long
         """
         form = encode_form(
             topic=topic,
@@ -337,7 +346,7 @@ class AsyncClient:
         await self._session().call(Call("POST", f"{path_of(name)}/pause"), missing="no_group")
 
     async def resume_group(self, name: str) -> None:
-        """Ends the pause."""
+        """Makes a paused group hand out jobs again."""
         await self._session().call(Call("POST", f"{path_of(name)}/resume"), missing="no_group")
 
     async def remove_group(self, name: str) -> None:
@@ -391,7 +400,11 @@ class AsyncClient:
         meta: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Message:
-        """Publishes a request, and returns the first reply."""
+        """Publishes a request, and returns the first reply.
+
+        body, type, meta: as in publish()
+        timeout: seconds to wait for the reply; the client's timeout by default
+        """
         draft = Draft(topic, body, type=type, meta=meta)
         return await self._session().requests.request(draft, self._settings.timeout if timeout is None else timeout)
 
@@ -409,6 +422,7 @@ class AsyncClient:
         """Replies to requests with the handler's result, or with the text of the error that it raises. See also work().
 
         group: the work group in which the servers share the requests; by default, its name is derived from the filter
+        concurrency, job_timeout, stop_timeout: as in work()
         """
         self._check_callback(handler, "the handler")
         session = self._session()

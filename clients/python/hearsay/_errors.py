@@ -12,8 +12,10 @@ class HearsayError(Exception):
 
     code: a code of the broker, or "unavailable", "too_few_copies", "gap", "no_reply", "request_failed",
         "http_error", "stuck" or "closed"
+    message: what is wrong, as a text for people
     status: the HTTP status, if a broker has answered
-    unconfirmed: the messages of a failed publish that have no receipt; with their keys, for publish_batch()
+    unconfirmed: the messages of a failed publish that have no receipt; they have their keys, so
+        publish_batch() can repeat them
     """
 
     def __init__(self, code: str, message: str, status: int | None = None) -> None:
@@ -40,7 +42,10 @@ class FinalFailure(Exception):
 
 
 class RetryLater(Exception):
-    """A handler raises this error to give its job back without counting an attempt."""
+    """A handler raises this error to give its job back without counting an attempt.
+
+    delay: the first argument, which is the time until the job runs again; by default, the group's `retry` decides
+    """
 
     def __init__(self, delay: Duration | None = None) -> None:
         super().__init__(delay)

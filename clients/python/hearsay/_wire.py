@@ -34,9 +34,11 @@ class Draft:
 
 @dataclass(slots=True)
 class Receipt:
+    """The broker's answer to a publish."""
+
     id: str | None  # None if the message was delivered without being stored
-    copies: int
-    cursor: str
+    copies: int  # how many brokers have the message on disk
+    cursor: str  # follow() and read() continue after this message if you pass them this cursor
     causal: bool  # False if the broker lacked this client's previous message, so that the two may be out of order
     duplicate: bool  # the broker knew the key, and has stored nothing new
     due: datetime | None = None  # when a delayed message will be published
@@ -44,15 +46,17 @@ class Receipt:
 
 @dataclass
 class Message:
+    """A message that the client has read."""
+
     topic: str
     body: bytes
-    time: datetime
+    time: datetime  # when a broker accepted the message
     id: str | None = None  # None if the message is not stored
-    type: str | None = None
-    encoding: str | None = None
-    meta: dict[str, str] = field(default_factory=dict)
-    retain: bool = False
-    outranked: bool = False  # the message is retained, but has lost against one that came earlier
+    type: str | None = None  # the content type
+    encoding: str | None = None  # how the body is compressed, if the publisher has said so
+    meta: dict[str, str] = field(default_factory=dict)  # the names and values that were published with the message
+    retain: bool = False  # the message was published as its topic's retained value
+    outranked: bool = False  # the message is retained, but one that came earlier remains the topic's value
     late: bool = False  # the message has arrived after one that may depend on it
     lost: int = 0  # how many messages of live topics the broker has dropped before this one
     key_hash: str | None = None  # equal for both copies of a publish that was repeated across a partition
@@ -65,6 +69,7 @@ class Message:
         return self.body.decode(errors="replace")
 
     def json(self) -> Any:
+        """Parses the body as JSON."""
         return json.loads(self.body)
 
     @classmethod
@@ -91,7 +96,9 @@ class Message:
 
 @dataclass
 class Job(Message):
-    attempt: int = 1
+    """A message that a work group has handed to a handler."""
+
+    attempt: int = 1  # the number of this attempt, from 1
     lease_lost: bool = False  # becomes True when another worker may get the job; a long job can then give up
     stopping: bool = False  # becomes True when the worker stops; a handler that then raises an error costs no attempt
 
@@ -105,17 +112,18 @@ class JobInfo(Message):
     attempt: int | None = None  # how many attempts have begun
     worker: str | None = None  # the worker that has the job, or at which it has last failed
     broker: str | None = None  # that worker's broker
-    leased_at: datetime | None = None
-    lease_ends: datetime | None = None
-    next_attempt: datetime | None = None
+    leased_at: datetime | None = None  # when the running attempt began
+    lease_ends: datetime | None = None  # when its lease expires, unless the worker extends it
+    next_attempt: datetime | None = None  # the earliest time for the next attempt
     reason: str | None = None  # why the last attempt failed
-    failed_at: datetime | None = None
+    failed_at: datetime | None = None  # when the last attempt failed
     letter_id: str | None = None  # the id of the job's dead letter
     retry_of: str | None = None  # the id of the dead job that was retried as this one
     whole_bytes: int | None = None  # the size of a body that was cut short; message() returns all of it
     partial: bool = False  # a broker has not answered, so a leased job may seem to be waiting
 
     def json(self) -> Any:
+        """Parses the body as JSON. Raises ValueError if the body was cut short."""
         if self.whole_bytes:
             problem = f"the body of the job {self.id} has only the start of its {self.whole_bytes} bytes"
             raise ValueError(f"{problem}: message(job.letter_id or job.id) returns all of it")
@@ -137,14 +145,14 @@ class JobChange:
     """What a call has done to one job."""
 
     id: str
-    was: JobState
+    was: JobState  # the job's state before the call
     changed: bool  # False if the job's state did not suit the call
     new_id: str | None  # the id under which a dead job runs again
 
 
 class GroupWarning(NamedTuple):
-    code: str
-    text: str
+    code: str  # the stable name of the warning, such as "retention"
+    text: str  # what is wrong, and what to do
 
 
 @dataclass(slots=True, kw_only=True)
@@ -152,22 +160,22 @@ class Group:
     """A work group's settings and figures. The figures lag by a second or two, and are None until they are known."""
 
     name: str
-    topics: list[str]
+    topics: list[str]  # the group's topic filters
     paused: bool
-    lease: timedelta
-    retry: timedelta
-    attempts: int
-    in_flight: int
-    per_worker: int
-    ordered_by: int
-    alarm_dead: bool
-    alarm_after: timedelta | None
+    lease: timedelta  # the time after which the jobs of a lost worker run again
+    retry: timedelta  # the delay before the second attempt
+    attempts: int  # how many attempts a job gets before it becomes a dead letter
+    in_flight: int  # the most jobs that may be leased at once
+    per_worker: int  # the most jobs that may be leased to one connection; 0 means no limit
+    ordered_by: int  # jobs stay in order if their topics share this many levels; 0 means unordered
+    alarm_dead: bool  # new dead letters raise the broker's alarm
+    alarm_after: timedelta | None  # a job that has waited this long raises the broker's alarm
     backlog: int | None  # unfinished jobs: the sum of `waiting`, `leased` and `retrying`
-    waiting: int | None
-    leased: int | None
-    retrying: int | None
+    waiting: int | None  # jobs that wait for their first attempt
+    leased: int | None  # jobs that workers hold
+    retrying: int | None  # jobs that wait for a further attempt
     dead: int | None  # dead letters that nobody has retried
-    removed: int | None  # unfinished jobs that retention, expiry or a deletion has taken
+    removed: int | None  # unfinished jobs that were lost to retention, expiry or deletion
     dead_removed: int | None  # dead letters that were removed before anybody retried them
     oldest: datetime | None  # when the oldest unfinished job was published
     counting: bool  # the figures may still be too low
@@ -193,14 +201,16 @@ class Group:
 class Gap(NamedTuple):
     """The messages `stream-first` to `stream-last` were removed or lost before the reader got them."""
 
-    stream: str
-    first: int
-    last: int
+    stream: str  # the first part of the missing messages' ids
+    first: int  # the number of the first missing message
+    last: int  # the number of the last missing message
     cursor: str  # continues after the gap
 
 
 class Update(NamedTuple):
-    values: Mapping[str, Message]  # by topic; the watch may reuse this mapping for its next update
+    """The state of the retained values that watch() follows."""
+
+    values: Mapping[str, Message]  # the retained value of each topic; the next update may reuse this mapping
     changed: list[str]  # the topics that were set or cleared since the previous update
 
 

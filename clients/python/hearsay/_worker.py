@@ -41,7 +41,7 @@ ABANDONED_MAX = 100  # in addition to one for each slot
 
 DONE, GIVE_BACK, EXTEND = Result("done"), Result("later", "delay=0s"), Result("extend")
 
-Handler: TypeAlias = Callable[[Job], Awaitable[object]]
+Handler: TypeAlias = Callable[[Job], Awaitable[object]]  # the blocking client takes a plain function instead
 calling_worker: ContextVar["Worker | None"] = ContextVar("hearsay_worker", default=None)  # is set for handlers
 
 

@@ -18,7 +18,7 @@ START_S, STOP_S = 60, 10
 class Broker:
     """Runs from its creation until stop(). The broker also ends, and removes its folder, if this process is killed."""
 
-    url: str
+    url: str  # the address to pass to a client
     port: int
 
     def __init__(self, *arguments: str, program: str | os.PathLike[str] | None = None) -> None:
