@@ -3,6 +3,8 @@
 
 #include "front/http/openapi/api.h"
 
+#define SECTION_KIND "alarm, republish or hook"
+
 /* ---- operations ---- */
 
 static const struct api_field section_headers[] = {
@@ -61,25 +63,28 @@ static const struct api_operation operations[] = {
         .answers = JSON_ANSWER("the sections", "SectionList"),
     },
     {
-        .route   = "GET /sections/{kind}/{name}",
-        .id      = "showSection",
+        .route     = "GET /sections/{kind}/{name}",
+        .id        = "showSection",
+        .path_help = SECTION_KIND,
         .answers = API_ANSWERS({"200", "the options", API_CONTENT({JSON, "object"}), section_tag}),
     },
     {
-        .route   = "PUT /sections/{kind}/{name}",
-        .id      = "putSection",
-        .query   = &http_section_change_params,
-        .headers = section_headers,
-        .body    = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
-        .answers = API_ANSWERS(
-            {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
+        .route     = "PUT /sections/{kind}/{name}",
+        .id        = "putSection",
+        .path_help = SECTION_KIND,
+        .query     = &http_section_change_params,
+        .headers   = section_headers,
+        .body      = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
+        .answers   = API_ANSWERS(
+              {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
     },
     {
-        .route   = "DELETE /sections/{kind}/{name}",
-        .id      = "removeSection",
-        .query   = &http_section_change_params,
-        .headers = section_headers,
-        .answers = JSON_ANSWER("the section is removed", "Removed"),
+        .route     = "DELETE /sections/{kind}/{name}",
+        .id        = "removeSection",
+        .path_help = SECTION_KIND,
+        .query     = &http_section_change_params,
+        .headers   = section_headers,
+        .answers   = JSON_ANSWER("the section is removed", "Removed"),
     },
     {0},
 };
@@ -88,14 +93,14 @@ static const struct api_operation operations[] = {
 
 static const struct api_field alarm_state[] = {
     {"state", "'on'", ""},
-    {"since", "time", ""},
+    {"since", "time", "when the alarm came on"},
     {"alarm", "string", "the name of its section"},
     {"topic", "string", "the topic of the readings"},
     {"message", "string", "a sentence for people"},
     {"title?", "string", "the name of what the alarm watches"},
     {"link?", "string", "the URL that a notification opens"},
     {"reason?", "'no-data'", "the condition has had no fresh value for too long"},
-    {"reminder?", "boolean", "the state before this one was on, too"},
+    {"reminder?", "boolean", "true if the alarm was already on, and this state is a reminder"},
     {"fields?", "string[]", "with fields=1: the fields that the alarm watches; empty for all"},
     {0},
 };
@@ -109,36 +114,38 @@ static const struct api_field alarm_list[] = {
 
 static const struct api_field mute[] = {
     {"alarm", "string", "the name of its section"},
-    {"until", "time", ""},
+    {"until", "time", "when the mute ends"},
     {"topic?", "string", "a filter; without it, all topics are muted"},
     {0},
 };
 
 static const struct api_field mute_list[] = {
-    {"muted", "Mute[]", ""},
+    {"muted", "Mute[]", "the mutes that are in force"},
     {0},
 };
 
 static const struct api_field hook_sample[] = {
-    {"topic?", "string", "by default, one that suits the hook"},
-    {"body?", "string", "likewise"},
+    {"topic?", "string", "the topic of the test message; by default, one that suits the hook"},
+    {"body?", "string", "the body of the test message; by default, one that suits the hook"},
     {0},
 };
 
 static const struct api_field hook_tested[] = {
-    {"status", "integer", "of the endpoint's answer"},
+    {"status", "integer", "the HTTP status of the endpoint's answer"},
     {0},
 };
 
 static const struct api_field section[] = {
     {"kind", "'alarm'|'republish'|'hook'", ""},
     {"name", "string", ""},
-    {"source", "'cluster'|'file'", ""},
-    {"status", "'active'|'overridden'|'broken'|'ignored'", "what this broker does with it"},
-    {"version?", "string", "of a shared section, for If-Match"},
+    {"source", "'cluster'|'file'",
+     "whether the section is shared in the cluster, or is in this broker's file"},
+    {"status", "'active'|'overridden'|'broken'|'ignored'",
+     "what this broker does with the section"},
+    {"version?", "string", "the version of a shared section, for If-Match"},
     {"error?", "string", "why it is broken or ignored"},
     {"options", "object", "strings, and arrays of strings for repeated options"},
-    {"text", "string", "the same in the form of the file"},
+    {"text", "string", "the section in the syntax of the configuration file"},
     {0},
 };
 
@@ -156,8 +163,8 @@ static const struct api_field section_option[] = {
     {"repeated", "boolean", "its value may be an array"},
     {"secret", "boolean", "its value is shown as (hidden)"},
     {"default?", "string", ""},
-    {"min?", "string", ""},
-    {"max?", "string", ""},
+    {"min?", "string", "the lowest value allowed"},
+    {"max?", "string", "the highest value allowed"},
     {"help?", "string", "a sentence for a form; a path has none"},
     {0},
 };

@@ -66,9 +66,10 @@ static const struct http_param rows[] = {
     [GROUP_TOPIC] = HTTP_PARAM("topic", FILTER,
                                "up to 15 filters; a new group needs one, and they cannot change",
                                .is_list = true, .schema = "string|string[]"),
-    [GROUP_START] = HTTP_PARAM("start", TEXT, "latest, earliest, a duration ago, or a time"),
+    [GROUP_START] = HTTP_PARAM(
+        "start", TEXT, "where the group begins: latest, earliest, a duration ago, or a time"),
     [GROUP_LEASE] =
-        HTTP_PARAM("lease", TEXT, "how long a worker has for a message; 30s for a new group"),
+        HTTP_PARAM("lease", TEXT, "how long a worker has to finish a message; 30s for a new group"),
     [GROUP_RETRY] = HTTP_PARAM("retry", TEXT, "the delay before the second attempt; 1s by default"),
     [GROUP_ATTEMPTS] = HTTP_PARAM("attempts", TEXT,
                                   "attempts before a message becomes a dead letter; 10 by default",
@@ -76,26 +77,30 @@ static const struct http_param rows[] = {
     [GROUP_MAX_DELIVER] =
         HTTP_PARAM("max-deliver", TEXT, "another name for attempts", .schema = "integer"),
     [GROUP_IN_FLIGHT] = HTTP_PARAM(
-        "in_flight", TEXT, "the most messages that all workers together have", .schema = "integer"),
-    [GROUP_PER_WORKER] = HTTP_PARAM(
-        "per_worker", TEXT, "the same for one connection; 0 means no limit", .schema = "integer"),
+        "in_flight", TEXT, "the most messages that may be leased at once", .schema = "integer"),
+    [GROUP_PER_WORKER] =
+        HTTP_PARAM("per_worker", TEXT,
+                   "the most messages that may be leased to one connection; 0 means no limit",
+                   .schema = "integer"),
     [GROUP_ALARM_DEAD] =
         HTTP_PARAM("alarm_dead", TEXT, "with 1, dead letters raise an alarm", .schema = "0..1"),
-    [GROUP_ALARM_AFTER] = HTTP_PARAM("alarm_after", TEXT, "a longer wait raises an alarm"),
-    [GROUP_ORDERED_BY] =
-        HTTP_PARAM("ordered_by", TEXT, "how many levels of a topic form the ordering key",
-                   .schema = "integer"),
+    [GROUP_ALARM_AFTER] =
+        HTTP_PARAM("alarm_after", TEXT, "raise an alarm when a message has waited this long"),
+    [GROUP_ORDERED_BY] = HTTP_PARAM("ordered_by", TEXT,
+                                    "keep messages in order if their topics share this many levels",
+                                    .schema = "integer"),
     [GROUP_LIMIT] =
         HTTP_PARAM("limit", TEXT, "the most messages; 1 by default", .schema = "integer"),
     [GROUP_WAIT] =
         HTTP_PARAM("wait", TEXT, "seconds to wait for a message; 30 by default", .schema = "0..60"),
     [GROUP_DELAY] =
         HTTP_PARAM("delay", TEXT, "the duration before the messages are handed out again"),
-    [GROUP_ATTEMPT] =
-        HTTP_PARAM("attempt", TEXT, "keeps a late call from ending a lease with another number",
-                   .schema = "integer"),
+    [GROUP_ATTEMPT] = HTTP_PARAM("attempt", TEXT,
+                                 "the attempt that take returned; a weaker check than lease_token",
+                                 .schema = "integer"),
     [GROUP_LEASE_TOKEN] =
-        HTTP_PARAM("lease_token", TEXT, "keeps a late call from ending any later lease"),
+        HTTP_PARAM("lease_token", TEXT,
+                   "the token that take returned; it keeps a late call from ending a later lease"),
     [GROUP_REASON] = HTTP_PARAM("reason", RAW, "why it failed; a dead letter keeps 500 bytes"),
     [GROUP_FINAL] =
         HTTP_PARAM("final", TEXT, "1 makes the messages dead letters at once", .schema = "0..1"),
@@ -104,8 +109,7 @@ static const struct http_param rows[] = {
     [GROUP_OWN_ADDRESS] = HTTP_PARAM("own_address", TEXT,
                                      "the worker's IP:PORT; a connection from there gets no grace"),
     [GROUP_WORKER] = HTTP_PARAM("worker", RAW, "the name under which operators see this worker"),
-    [ID]           = HTTP_PARAM("id", TEXT, "the ids of the messages, unless leases names them",
-                                .is_list = true),
+    [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages, separated by commas", .is_list = true),
     [LEASES] =
         HTTP_PARAM("leases", TEXT, "up to 1000 messages as ID:TOKEN, each with a result of its own",
                    .is_list = true),

@@ -243,13 +243,13 @@ static const struct http_param rows[] = {
                              .has_near_misses = true, .changes_result = is_first_time),
     [FROM]      = HTTP_PARAM("from", TEXT, "another name for cursor or since"),
     [UNTIL]     = HTTP_PARAM("until", TEXT, "read a range that ends before this time"),
-    [LAST]      = HTTP_PARAM("last", NUMBER, "read only the last messages of a range", .min = 1,
-                             .max = RANGE_LAST_MAX),
+    [LAST]      = HTTP_PARAM("last", NUMBER, "read only this many messages from the end of a range",
+                             .min = 1, .max = RANGE_LAST_MAX),
     [ORDER]     = HTTP_PARAM("order", CHOICE, "read a range, with these messages first",
                              .schema = "'oldest'|'newest'",
                              .wrong  = "order must be oldest "
                                            "or newest"),
-    [PAGE]      = HTTP_PARAM("page", TEXT, "the member next of a range's previous page"),
+    [PAGE]      = HTTP_PARAM("page", TEXT, "continue a range: the key next of its previous page"),
     [WAIT]      = HTTP_PARAM("wait", NUMBER, "seconds to wait for the first message; 30 by default",
                              .max = 60, .preset = 30, .has_near_misses = true,
                              .wrong = "wait must be a number of seconds from 0 to 60"),
@@ -257,10 +257,11 @@ static const struct http_param rows[] = {
                              .max = 10000, .preset = 1000, .has_near_misses = true),
     [SKIP_REST] = HTTP_PARAM("skip_rest", FLAG, "skip and count the messages beyond the limit",
                              .has_near_misses = true),
-    [COVERED] = HTTP_PARAM("covered", FLAG, "wait until this broker has all that the cursor covers",
-                           .has_near_misses = true, .changes_result = is_on_with_cursor),
-    [EARLY]   = HTTP_PARAM_EARLY,
-    [FILTER]  = HTTP_PARAM("filter", FILTER, "up to 16 filters", .is_list = true),
+    [COVERED]   = HTTP_PARAM("covered", FLAG,
+                             "wait until this broker has every message that the cursor covers",
+                             .has_near_misses = true, .changes_result = is_on_with_cursor),
+    [EARLY]     = HTTP_PARAM_EARLY,
+    [FILTER]    = HTTP_PARAM("filter", FILTER, "up to 16 filters", .is_list = true),
 };
 const struct http_params http_poll_params    = {rows, .count = FILTER, .form = FORM_ANNOUNCED};
 const struct http_params http_filters_params = {HTTP_ROWS(rows), .form = FORM_ANNOUNCED};

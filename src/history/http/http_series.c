@@ -434,7 +434,7 @@ static const struct http_param rows[] = {
         "since", TEXT,
         "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default",
         .has_near_misses = true, .changes_result = is_time),
-    [UNTIL] = HTTP_PARAM("until", TEXT, "the end of the range, in the same forms",
+    [UNTIL] = HTTP_PARAM("until", TEXT, "the end of the range, in the same forms as since",
                          .has_near_misses = true, .changes_result = is_time),
     [STEP]  = HTTP_PARAM(
          "step", TEXT,

@@ -11,9 +11,10 @@ static const struct api_field series_headers[] = {
     {"Hearsay-Doubtful?", "string", "the remedies for doubtful figures, such as counter=net"},
     {"Hearsay-Left-Out?", "string",
      "lists leaps, ignored_readings, cut_rows and unreadable, if any"},
-    {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
+    {"Hearsay-Omitted?", "integer",
+     "how many series without readings were left out because of the limit of topics"},
     {"Hearsay-Warning?", "string", "why readings may be missing"},
-    {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
+    {"Hearsay-Cursor?", "string", "with CSV: read messages from this cursor to continue the chart"},
     {0},
 };
 
@@ -61,8 +62,10 @@ static const struct api_operation operations[] = {
         .answers = JSON_ANSWER("the renames", "RenameList"),
     },
     {
-        .route   = "POST /renames",
-        .id      = "renameSeries",
+        .route = "POST /renames",
+        .id    = "renameSeries",
+        .summary =
+            "rename a topic or field, so that the new name continues the history of the old one",
         .query   = &http_rename_params,
         .answers = JSON_ANSWER("the rename", "Rename"),
     },
@@ -107,6 +110,7 @@ static const struct api_operation operations[] = {
     {
         .route   = "POST /api/v2/write",
         .id      = "writeInfluxBucket",
+        .summary = "store points in line protocol, for clients of InfluxDB 2",
         .query   = &http_bucket_params,
         .body    = API_CONTENT({"text/plain", "bytes"}),
         .answers = write_answers,
@@ -120,6 +124,7 @@ static const struct api_operation operations[] = {
     {
         .route   = "POST /query",
         .id      = "postInfluxQuery",
+        .summary = "answer InfluxQL as GET /query does, with the parameters in a form",
         .query   = &http_query_params,
         .answers = influx_answers,
     },
@@ -133,6 +138,7 @@ static const struct api_operation operations[] = {
     {
         .route   = "GET /health",
         .id      = "checkInfluxHealth",
+        .summary = "200 while the process runs, for clients of InfluxDB 2",
         .answers = API_ANSWERS(ANSWER("200", "the process runs", {JSON, "pairs"})),
     },
     {0},
@@ -142,36 +148,39 @@ static const struct api_operation operations[] = {
 
 static const struct api_field point[] = {
     {"time", "time", "the start of the step"},
-    {"min", "number|null", "null only with `with`, in a step without a reading"},
+    {"min", "number|null",
+     "the lowest value; null in a step without a reading, which needs the parameter with"},
     {"mean", "number|null", ""},
     {"max", "number|null", ""},
     {"last", "number|null", "the value with the latest time"},
-    {"count", "integer", ""},
-    {"average?", "number|null", "each value weighs as much as the time that it has held"},
-    {"increase?", "number|null", "what a meter has counted"},
-    {"integral?", "number|null", "the value times the hours that it has held"},
+    {"count", "integer", "the number of readings in the step"},
+    {"average?", "number|null",
+     "the time-weighted mean: each value counts for as long as it has held"},
+    {"increase?", "number|null", "how much a counter, such as a meter, has advanced"},
+    {"integral?", "number|null", "the sum of each value times the hours for which it has held"},
     {0},
 };
 
 static const struct api_field series[] = {
     {"topic", "string", ""},
-    {"field?", "string", "if the request has several fields"},
-    {"average?", "number|null", "of the whole range, like the next four"},
-    {"increase?", "number|null", ""},
-    {"integral?", "number|null", ""},
-    {"covered_ms?", "integer", "the time in which a value has held"},
+    {"field?", "string", "present if the request has several fields"},
+    {"average?", "number|null", "the time-weighted mean of the whole range"},
+    {"increase?", "number|null", "how much a counter has advanced in the whole range"},
+    {"integral?", "number|null",
+     "the sum of each value times the hours for which it has held, in the whole range"},
+    {"covered_ms?", "integer", "for how much of the range a value has held"},
     {"leaps?", "integer", "the changes of a meter that were too large to count"},
     {"ignored_readings?", "boolean", "true if the increase leaves out readings that may be real"},
     {"approximate?", "boolean", "true if single readings were needed, but are gone"},
-    {"counter?", "string", "the declared kind by which the increase was computed"},
-    {"doubtful?", "boolean", "true if a figure rests on a guess; the next six say more"},
+    {"counter?", "string", "the declared kind of counter, by which the increase was computed"},
+    {"doubtful?", "boolean", "true if a figure rests on a guess; the following keys say why"},
     {"likely_counter?", "string", "the kind of counter that the readings look like"},
     {"likely_increase?", "number", "the increase for that kind"},
     {"held_ms?", "integer", "the longest time for which a value was held unusually long"},
     {"left_out_increase?", "number", "the counter's advance across the boundaries of renames"},
-    {"left_out_time?", "time", "of the reading that shows the last such advance"},
+    {"left_out_time?", "time", "the time of the reading that shows the last such advance"},
     {"unlike_counter?", "boolean", "the readings with that advance look like a gauge or a clock"},
-    {"remedy?", "string", "what settles the doubt"},
+    {"remedy?", "string", "what to do to settle the doubt"},
     {"points", "Point[]", "one for each step that has a value, the oldest first"},
     {0},
 };
@@ -182,10 +191,11 @@ static const struct api_field series_list[] = {
     {"step_ms", "integer", ""},
     {"series", "Series[]", "one for each topic that has a value"},
     {"skipped", "integer", "how many messages have no value"},
-    {"omitted?", "integer", "how many silent series exceed the limit of topics"},
+    {"omitted?", "integer",
+     "how many series without readings were left out because of the limit of topics"},
     {"warning?", "string", "why readings may be missing"},
     {"fields?", "string[]", "if there is no series: paths that have values"},
-    {"cursor", "string", "where to continue live"},
+    {"cursor", "string", "read messages from this cursor to continue the chart"},
     {"cut_rows?", "boolean", "true if since or a rename divides a row that is therefore left out"},
     {"unreadable?", "integer", "messages that this broker cannot read"},
     {0},
@@ -201,7 +211,7 @@ static const struct api_field series_name[] = {
 
 static const struct api_field series_names[] = {
     {"series", "SeriesName[]", "sorted by topic and field"},
-    {"next?", "string", "the parameter from for the next page"},
+    {"next?", "string", "if there are more series: pass it as from"},
     {"warning?", "string", "why series may be missing"},
     {0},
 };
@@ -214,18 +224,18 @@ static const struct api_field block[] = {
 
 static const struct api_field readings[] = {
     {"blocks", "Block[]", "may be empty, also before the last page"},
-    {"state", "string", "of the statistics; unless it is ok, readings may be missing"},
+    {"state", "string", "the state of the statistics; unless it is ok, readings may be missing"},
     {"bare_since?", "time",
      "the start of the page's first hour that is outdated, or has only sums"},
     {"bare_until?", "time", "the end of the last such hour"},
-    {"next?", "string", "the parameter from for the next page"},
+    {"next?", "string", "if there are more readings: pass it as from"},
     {0},
 };
 
 static const struct api_field imported[] = {
     {"rows", "integer", "the rows of the page that this broker has a use for"},
-    {"changed", "integer", "those that were new, or had more readings than the stored ones"},
-    {"refused", "integer", "those that their age, a rule or a limit has kept out"},
+    {"changed", "integer", "the rows that were new, or had more readings than the stored ones"},
+    {"refused", "integer", "the rows that were kept out by their age, a rule or a limit"},
     {0},
 };
 
@@ -245,7 +255,7 @@ static const struct api_field imported_readings[] = {
 
 static const struct api_field influx_series[] = {
     {"name?", "string", "the measurement"},
-    {"tags?", "pairs", "those of GROUP BY"},
+    {"tags?", "pairs", "the tags that GROUP BY names, with their values"},
     {"columns", "string[]", ""},
     {"values", "array[]", "a list of values for each row"},
     {0},
@@ -272,25 +282,25 @@ static const struct api_field removed_readings[] = {
     {"readings", "integer", "the numbers and texts that this broker has found in the span"},
     {"texts?", "integer", "how many of the readings are not numbers"},
     {"approximate?", "boolean", "the count includes whole rows that reach beyond the span"},
-    {"min?", "number", ""},
-    {"max?", "number", ""},
+    {"min?", "number", "the lowest of the numbers"},
+    {"max?", "number", "the highest of the numbers"},
     {"fields?", "string[]", "without readings: the fields that the topic has"},
     {"behind?", "boolean", "other brokers may have readings that this one has not heard of"},
     {"statistics?", "DeletedStatistics[]", "in a dry run: what each broker would lose"},
-    {"brokers", "Erasure[]", ""},
+    {"brokers", "Erasure[]", "the progress at each broker"},
     {0},
 };
 
 static const struct api_field rename_object[] = {
-    {"from", "string", "TOPIC or TOPIC#FIELD"},
-    {"to", "string", ""},
+    {"from", "string", "the old name, as TOPIC or TOPIC#FIELD"},
+    {"to", "string", "the new name"},
     {"at", "time", "the old name's readings before this time count for the new name"},
     {"time", "time", "when the rename was made"},
     {"factor?", "number", "multiplies the old name's readings"},
     {"same_meter?", "boolean", "true if a counter's advance across the boundary counts"},
-    {"problem?", "string", "why it has no effect"},
+    {"problem?", "string", "why the rename has no effect"},
     {"readings?", "integer", "for a new rename: the numbers that the new name has gained"},
-    {"later?", "integer", "for a new rename: those that stay with the old name"},
+    {"later?", "integer", "for a new rename: the later readings, which stay with the old name"},
     {0},
 };
 

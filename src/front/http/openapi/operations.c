@@ -15,12 +15,12 @@ static const struct api_field read_headers[] = {
 
 static const struct api_field publish_headers[] = {
     {"Content-Encoding?", "string", "how the body is compressed"},
-    {"Hearsay-Retain?", "0..1", "keep it as the retained message of its topic"},
-    {"Idempotency-Key?", "string", "a repeat with this key stores nothing"},
+    {"Hearsay-Retain?", "0..1", "1 makes the message the retained message of its topic"},
+    {"Idempotency-Key?", "string", "repeating the publish with this key stores nothing"},
     {"Hearsay-Expire?", "string", "the duration after which the message expires"},
     {"Hearsay-Delay?", "string", "publish it after this duration"},
     {"Hearsay-At?", "time", "publish it at this time"},
-    {"Hearsay-Lamport?", "integer", "the message gets a later Lamport time"},
+    {"Hearsay-Lamport?", "integer", "the client's Lamport time; the message gets a later one"},
     {"Hearsay-After?", "string", "order it after the messages that this cursor covers"},
     {0},
 };
@@ -162,6 +162,7 @@ const struct api_operation api_operations[] = {
     {
         .route   = "POST /topics",
         .id      = "publishLines",
+        .summary = "publish many messages, each given as a line of JSON",
         .query   = &http_publish_params,
         .body    = API_CONTENT({NDJSON, "PublishLine"}),
         .answers = lines_answers,
@@ -188,6 +189,7 @@ const struct api_operation api_operations[] = {
     {
         .route     = "GET /latest/{topic}",
         .id        = "readLatest",
+        .summary   = "the newest message of a topic, as it was sent",
         .path_help = "the topic",
         .query     = &http_latest_params,
         .headers   = condition_headers,
@@ -220,6 +222,7 @@ const struct api_operation api_operations[] = {
         .route     = "GET /delayed/{filter}",
         .id        = "listDelayed",
         .path      = "/delayed/{filter_or_id}",
+        .summary   = "the delayed messages that are waiting to be published",
         .path_help = FILTER,
         .query     = &http_delayed_params,
         .answers   = JSON_ANSWER("up to 1000 messages", "DelayedList"),
@@ -261,7 +264,7 @@ const struct api_operation api_operations[] = {
         .route     = "GET /groups/{name}",
         .id        = "showJob",
         .path      = "/groups/{name}/jobs/{id}",
-        .summary   = "one job, with its state",
+        .summary   = "the job with this id, and its state",
         .path_help = GROUP,
         .answers   = JSON_ANSWER("the job", "Job"),
     },
@@ -276,7 +279,7 @@ const struct api_operation api_operations[] = {
     {
         .route     = "POST /groups/{name}",
         .id        = "defineGroup",
-        .summary   = "make or change a work group",
+        .summary   = "create or change a work group",
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "topic,start,lease,attempts,max-deliver,retry,in_flight,per_worker,ordered_by,"
@@ -424,11 +427,13 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /cluster",
         .id      = "showCluster",
+        .summary = "the state of this broker, and the members and the coordinator of its cluster",
         .answers = JSON_ANSWER("the cluster as this broker sees it", "Cluster"),
     },
     {
         .route     = "DELETE /cluster/{member}",
         .id        = "forgetMember",
+        .summary   = "remove a member from the cluster",
         .path_help = "the member's address, as host:port",
         .answers   = JSON_ANSWER("the member is forgotten", "Forgotten"),
     },
@@ -448,6 +453,8 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /programs",
         .id      = "listPrograms",
+        .summary = "the clients that publish and read over HTTP and JSON sockets, with their rates "
+                   "and lag",
         .query   = &http_programs_params,
         .answers = JSON_ANSWER("the programs, the busiest first", "ProgramList"),
     },
@@ -521,11 +528,13 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /",
         .id      = "showPage",
+        .summary = "the web UI for browsers; other clients get the answer of /readyz",
         .answers = root_answers,
     },
     {
         .route     = "GET /page/{file}",
         .id        = "readPageFile",
+        .summary   = "a file of the web UI",
         .path_help = "the name of the file",
         .answers   = file_answers,
     },

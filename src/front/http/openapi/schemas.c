@@ -4,7 +4,7 @@
 static const struct api_field problem[] = {
     {"type", "string", "always about:blank"},
     {"title", "string", "the text of the status"},
-    {"status", "integer", ""},
+    {"status", "integer", "the HTTP status"},
     {"code", "string", "the stable name of the error, such as bad_topic"},
     {"detail", "string", "what is wrong, and what to do"},
     {"id?", "string", "with outcome_unknown: the id that the message may have"},
@@ -12,7 +12,7 @@ static const struct api_field problem[] = {
     {"option?", "string", "with bad_section: the option that is wrong"},
     {"missing?", "integer", "in a check of readiness: the messages still to be fetched"},
     {"error?", "string", "at /query: the detail, for clients of InfluxDB"},
-    {"message?", "string", "at /query: the same, for Grafana"},
+    {"message?", "string", "at /query: the detail, for Grafana"},
     {0},
 };
 
@@ -29,13 +29,15 @@ static const struct api_field message[] = {
     {"encoding?", "string", "how the body is compressed"},
     {"meta?", "pairs", "names and values that were published with the message"},
     {"retain?", "boolean", "it was published as the retained message of its topic"},
-    {"outranked?", "boolean", "it loses against a retained message earlier in this broker's log"},
+    {"outranked?", "boolean",
+     "a retained message that came earlier in this broker's log wins over this one"},
     {"sender?", "string", "the publisher's login, if the topic has sender = yes"},
-    {"key_hash?", "string", "equal for all copies of a publish with an idempotency key"},
+    {"key_hash?", "string",
+     "the hash of the idempotency key; it is equal for all copies of a publish"},
     {"body?", "string", "the body, if it is UTF-8"},
     {"body_base64?", "string", "the body, if it is not UTF-8"},
     {"whole_bytes?", "integer", "in the answer to GET /latest: the size of a body that was cut"},
-    {"late?", "boolean", "it was stored before a message on which it may depend"},
+    {"late?", "boolean", "the message was stored before another one on which it may depend"},
     {"lost?", "integer", "how many live messages were dropped before this one"},
     {"cursor?", "string", "with SSE or NDJSON: where to continue after this message"},
     {"attempt?", "integer", "from a work group: the number of this attempt, from 1"},
@@ -44,7 +46,8 @@ static const struct api_field message[] = {
 };
 
 static const struct api_field gap[] = {
-    {"stream", "string", ""},
+    {"stream", "string",
+     "the first part of the missing messages' ids, which have the form STREAM-NUMBER"},
     {"origin", "string", "the broker that accepted the messages, if it is known"},
     {"from", "integer", "the first sequence number that will never be delivered"},
     {"to", "integer", "the last such number"},
@@ -64,20 +67,21 @@ static const struct api_field page[] = {
 
 static const struct api_field stream_position[] = {
     {"cursor", "string", "where to continue reading"},
-    {"gap?", "Gap", ""},
+    {"gap?", "Gap", "present if messages were removed or lost at this position"},
     {0},
 };
 
 static const struct api_field latest_list[] = {
-    {"messages", "Message[]", "of the topics that have one and may be read, in any order"},
-    {"retained", "string[]", "those of their topics that have a retained message"},
+    {"messages", "Message[]",
+     "the newest message of each topic that has one and that the caller may read, in any order"},
+    {"retained", "string[]", "the topics among them that have a retained message"},
     {0},
 };
 
 static const struct api_field retained_page[] = {
     {"messages", "Message[]", "sorted by topic"},
     {"next?", "string", "if there are more messages: pass it as from"},
-    {"cursor", "string", "where to read the changes since"},
+    {"cursor", "string", "read from this cursor to get all messages that were published since"},
     {0},
 };
 
@@ -92,7 +96,7 @@ static const struct api_field publish_line[] = {
     {"expire?", "string", "the duration after which it expires"},
     {"delay?", "string", "publish it after this duration"},
     {"at?", "time", "publish it at this time"},
-    {"key?", "string", "a repeat with this key stores nothing"},
+    {"key?", "string", "an idempotency key: repeating the publish with it stores nothing"},
     {"copied_key_hash?", "string", "for administrators: the key_hash that readers are to see"},
     {"copied_delayed_by?", "string", "for administrators: the user who may cancel a delayed copy"},
     {"lamport?", "integer", "the message gets a later Lamport time"},
@@ -108,8 +112,9 @@ static const struct api_field receipt[] = {
     {"lamport", "integer", "the Lamport time of the message"},
     {"origin", "string", "the broker that accepted it"},
     {"copies", "integer", "how many brokers have it on disk"},
-    {"cursor", "string", "covers the message"},
-    {"causal", "boolean", "false if messages that it was to follow did not arrive"},
+    {"cursor", "string", "pass it to a read or as Hearsay-After, to continue after this message"},
+    {"causal", "boolean",
+     "false if the messages that this one was to follow did not arrive in time"},
     {"duplicate?", "boolean", "the key was known, so this is the first receipt again"},
     {"due?", "time", "when a delayed message will be published"},
     {"status?", "integer", "202 if too few copies were confirmed in time"},
@@ -120,37 +125,38 @@ static const struct api_field receipt[] = {
 
 static const struct api_field statistics[] = {
     {"state", "'ok'|'catching-up'|'repairing'|'paused'|'damaged'|'full'", ""},
-    {"problem?", "string", "why they pause"},
+    {"problem?", "string", "why the statistics are paused"},
     {"warning?", "string",
      "a lowered limit will remove rows, a damaged file is kept, hours are outdated, or room is "
      "short"},
-    {"series", "integer", ""},
-    {"bytes", "integer", "the size of their file"},
-    {"disk_bytes", "integer", "the same with its free pages and its WAL"},
+    {"series", "integer", "how many fields of topics have statistics"},
+    {"bytes", "integer", "the size of the statistics in their file"},
+    {"disk_bytes", "integer", "the size of that file, with its free pages and its WAL"},
     {"lag", "integer", "stored messages that are not counted yet"},
-    {"lag_ms", "integer", "by how much time the count lags"},
+    {"lag_ms", "integer", "how far the statistics are behind the log"},
     {"missed", "integer", "messages that were gone before they were counted"},
     {"refused", "integer", "readings that a limit has kept out since the start"},
     {"hole_hours", "integer", "hours that are still to be fetched from peers"},
     {"hole_messages", "integer", "messages whose readings are still to be fetched from peers"},
     {"outdated_hours", "integer", "hours of series whose sums lack a change"},
     {"readings_bytes", "integer", "the part of the file that holds single readings"},
-    {"readings_days", "integer", "for how long the options and the disk will keep those"},
+    {"readings_days", "integer",
+     "for how long the options and the disk allow single readings to be kept"},
     {"readings_topics?", "string", "the filter of the topics that will lose readings first"},
     {"damaged_blocks", "integer", "blocks of readings that were found damaged"},
     {0},
 };
 
 static const struct api_field queries[] = {
-    {"running", "integer", ""},
-    {"waiting", "integer", "for memory"},
-    {"refused", "integer", "for lack of memory, since the start"},
+    {"running", "integer", "queries that are running now"},
+    {"waiting", "integer", "queries that wait for memory"},
+    {"refused", "integer", "queries that were refused for lack of memory since the broker started"},
     {0},
 };
 
 static const struct api_field topic[] = {
     {"topic", "string", ""},
-    {"messages", "integer", ""},
+    {"messages", "integer", "how many of its messages are stored"},
     {"newest_lsn", "integer", "the position of its newest message in this broker's log"},
     {0},
 };
@@ -163,8 +169,8 @@ static const struct api_field topic_list[] = {
 
 static const struct api_field size[] = {
     {"topic", "string", "the first levels of the topics"},
-    {"messages", "integer", ""},
-    {"bytes", "integer", ""},
+    {"messages", "integer", "the stored messages of these topics"},
+    {"bytes", "integer", "the size of these messages"},
     {0},
 };
 
@@ -172,8 +178,8 @@ static const struct api_field size_list[] = {
     {"sizes", "Size[]", ""},
     {"complete", "boolean", "false if there were too many names to sum them all"},
     {"estimated?", "boolean", "true if the sums come from a sample"},
-    {"messages", "integer", ""},
-    {"bytes", "integer", ""},
+    {"messages", "integer", "the total number of messages"},
+    {"bytes", "integer", "their total size"},
     {0},
 };
 
@@ -184,8 +190,8 @@ static const struct api_field erasure[] = {
     {"state",
      "'erased'|'removed'|'erasing'|'wiping'|'damaged'|'hanging'|'pending'|'unreachable'|"
      "'unsupported'",
-     ""},
-    {"percent", "integer", ""},
+     "how far this broker has got with erasing the messages"},
+    {"percent", "integer", "the progress of the erasure"},
     {0},
 };
 
@@ -195,13 +201,14 @@ static const struct api_field deleted_series[] = {
     {"since", "time", "the start of the first row that would be removed"},
     {"until", "time", "the end of the last one"},
     {"hidden?", "boolean", "a section for the topic hides the series from charts"},
-    {"widened?", "boolean", "sums without their readings go whole, and reach beyond the span"},
+    {"widened?", "boolean",
+     "sums whose single readings are gone are removed whole, even beyond the time span"},
     {0},
 };
 
 static const struct api_field deleted_statistics[] = {
     {"brokers", "string[]", "the brokers that have given this answer"},
-    {"problem?", "string", "why they cannot tell; the keys below are then absent"},
+    {"problem?", "string", "why these brokers cannot answer; the keys below are then absent"},
     {"count?", "integer", "the number of series that would lose rows"},
     {"since?", "time", "the start of the first of these rows"},
     {"until?", "time", "the end of the last one"},
@@ -217,19 +224,21 @@ static const struct api_field deleted[] = {
     {"messages?", "integer", "in a dry run: the messages that would be deleted"},
     {"bytes?", "integer", "in a dry run: their size"},
     {"delayed?", "integer", "in a dry run: the delayed messages that would be deleted"},
-    {"retained?", "integer", "the retained messages among them; subscribers are not told"},
+    {"retained?", "integer",
+     "how many of the messages are retained; subscribers are not told of their deletion"},
     {"statistics?", "DeletedStatistics[]", "in a dry run: what the statistics would lose"},
-    {"brokers", "Erasure[]", ""},
+    {"brokers", "Erasure[]", "the progress at each broker"},
     {0},
 };
 
 static const struct api_field deletion[] = {
     {"id", "string", ""},
     {"time", "time", "when the deletion was made"},
-    {"before?", "time", "it covers only older messages"},
-    {"kind?", "'messages-only'|'readings'|'undo'", "absent if it removes both"},
-    {"since?", "time", "for readings: the time of the first"},
-    {"field?", "string", "for readings"},
+    {"before?", "time", "the deletion covers only messages from before this time"},
+    {"kind?", "'messages-only'|'readings'|'undo'",
+     "absent if the deletion removes both messages and readings"},
+    {"since?", "time", "for a deletion of readings: the start of the time span"},
+    {"field?", "string", "for a deletion of readings: their field"},
     {"filter?", "string", ""},
     {"ids?", "integer", "without a filter: how many ids it names"},
     {0},
@@ -237,7 +246,7 @@ static const struct api_field deletion[] = {
 
 static const struct api_field deletion_list[] = {
     {"deletions", "Deletion[]", ""},
-    {"brokers", "Erasure[]", ""},
+    {"brokers", "Erasure[]", "the progress at each broker"},
     {0},
 };
 
@@ -251,7 +260,7 @@ static const struct api_field delayed_message[] = {
     {"topic", "string", ""},
     {"time", "time", "when the broker accepted it"},
     {"due", "time", "when it will be published"},
-    {"bytes", "integer", ""},
+    {"bytes", "integer", "the size of the message"},
     {0},
 };
 
@@ -269,10 +278,10 @@ static const struct api_field cancelled[] = {
 /* ---- work groups ---- */
 
 static const struct api_field worker[] = {
-    {"worker", "string", ""},
-    {"broker", "string", ""},
+    {"worker", "string", "the worker's name, user and address"},
+    {"broker", "string", "the broker to which the worker is connected"},
     {"messages", "integer", "how many messages it has leased"},
-    {"since", "time", ""},
+    {"since", "time", "when the worker got the oldest of its messages, or began to wait"},
     {0},
 };
 
@@ -289,11 +298,11 @@ static const struct api_field group_warning[] = {
     {"waiting?", "integer", "messages that wait for their first attempt"}, \
     {"leased?", "integer", "messages that workers have"}, \
     {"retrying?", "integer", "messages that wait for a further attempt"}, \
-    {"wanted?", "integer", "messages for which workers are waiting"}, \
+    {"wanted?", "integer", "how many more messages the waiting workers would take"}, \
     {"dead?", "integer", "dead letters that nobody has retried"}, \
-    {"removed?", "integer", "messages that retention, expiry or a deletion has taken"}, \
+    {"removed?", "integer", "unfinished messages lost to retention, expiry or deletion"}, \
     {"dead_removed?", "integer", "dead letters that were removed before a retry"}, \
-    {"newest_dead?", "time", "when the last job has died, while there are dead letters"}, \
+    {"newest_dead?", "time", "when the last job died; present with dead letters"}, \
     {"oldest?", "time|null", "when the oldest unfinished message was published"}, \
     {"counting?", "boolean", "present while the counts may still be too low"}, \
     {"warnings?", "GroupWarning[]", ""}
@@ -307,9 +316,10 @@ static const struct api_field group_figures[] = {
 };
 
 static const struct api_field retried[] = {
-    {"retried", "integer", "the number of dead letters"},
-    {"skipped?", "integer", "letters outside the group's topics"},
-    {"topics", "string[]", "their topics, as far as they fit into 64 KiB"},
+    {"retried", "integer", "how many dead letters were sent back to the group"},
+    {"skipped?", "integer",
+     "dead letters that were skipped because their topics are not the group's"},
+    {"topics", "string[]", "the topics of the retried jobs, as far as they fit into 64 KiB"},
     {0},
 };
 
@@ -321,9 +331,12 @@ static const struct api_field group[] = {
     {"lease_ms", "integer", "how long a worker has for a message"},
     {"retry_ms", "integer", "the delay before the second attempt"},
     {"attempts", "integer", "attempts before a message becomes a dead letter"},
-    {"in_flight", "integer", "the most messages that all workers together have"},
-    {"per_worker", "integer", "the same for one connection; 0 means no limit"},
-    {"ordered_by", "integer", "how many levels of a topic form the ordering key"},
+    {"in_flight", "integer",
+     "the most messages that may be leased at once, to all workers together"},
+    {"per_worker", "integer",
+     "the most messages that may be leased to one connection; 0 means no limit"},
+    {"ordered_by", "integer",
+     "messages stay in order if their topics share this many levels; 0 means unordered"},
     {"hook?", "boolean", "present if the group belongs to a hook, so that clients cannot use it"},
     {"dead_letters_of?", "string", "the group whose retried dead letters this one remembers"},
     {"alarm_dead?", "boolean", "present if new dead letters raise an alarm"},
@@ -371,15 +384,17 @@ static const struct api_field job[] = {
     {"topic", "string", ""},
     {"time", "time", "when the job was published"},
     {"lamport?", "integer", "the Lamport time; a job from a dead letter has none"},
-    {"origin?", "string", "the broker that accepted the job; likewise"},
+    {"origin?", "string", "the broker that accepted the job; a job from a dead letter has none"},
     {"type?", "string", "the Content-Type of the body"},
     {"encoding?", "string", "how the body is compressed"},
     {"meta?", "pairs", "names and values that were published with the job"},
-    {"retain?", "boolean", "as in a message"},
-    {"outranked?", "boolean", "as in a message"},
-    {"sender?", "string", "as in a message"},
-    {"key_hash?", "string", "as in a message"},
-    {"late?", "boolean", "as in a message"},
+    {"retain?", "boolean", "the job was published as the retained message of its topic"},
+    {"outranked?", "boolean",
+     "a retained message that came earlier in this broker's log wins over this one"},
+    {"sender?", "string", "the publisher's login, if the topic has sender = yes"},
+    {"key_hash?", "string",
+     "the hash of the idempotency key; it is equal for all copies of a publish"},
+    {"late?", "boolean", "the job was stored before a message on which it may depend"},
     {"body?", "string", "the body, if it is UTF-8"},
     {"body_base64?", "string", "the body, if it is not UTF-8"},
     {"whole_bytes?", "integer", "the size of a body that was cut"},
@@ -389,17 +404,17 @@ static const struct api_field job[] = {
     {"leased_at?", "time", "when the running attempt began"},
     {"lease_ends?", "time", "when its lease expires, unless the worker extends it"},
     {"next_attempt?", "time", "the earliest time for the next attempt"},
-    {"reason?", "string", "why the last attempt has failed"},
-    {"failed_at?", "time", "when it has failed"},
+    {"reason?", "string", "why the last attempt failed"},
+    {"failed_at?", "time", "when the last attempt failed"},
     {"letter_id?", "string", "the id of the job's dead letter"},
-    {"retry_of?", "string", "the id of the dead job from whose letter this one has come"},
+    {"retry_of?", "string", "the id of the dead job that was retried as this one"},
     {"partial?", "boolean", PARTIAL_HELP},
     {0},
 };
 
 static const struct api_field job_list[] = {
     {"jobs", "Job[]", ""},
-    {"next?", "string", "the parameter page for further jobs; this page may be empty"},
+    {"next?", "string", "if there are more jobs: pass it as page, even if this page is empty"},
     {"partial?", "boolean", PARTIAL_HELP},
     {0},
 };
@@ -445,8 +460,8 @@ static const struct api_field taken[] = {
 };
 
 static const struct api_field settled[] = {
-    {"settled", "integer", ""},
-    {"already_done", "integer", ""},
+    {"settled", "integer", "how many messages this call has settled"},
+    {"already_done", "integer", "how many of the messages were already finished or dead"},
     {"results?", "string[]", "with leases: settled, already_done or an error's code for each"},
     {0},
 };
@@ -454,26 +469,26 @@ static const struct api_field settled[] = {
 /* ---- the cluster ---- */
 
 static const struct api_field identity[] = {
-    {"address", "string", ""},
-    {"host", "string", ""},
+    {"address", "string", "the broker's IP address and port"},
+    {"host", "string", "the broker's host name"},
     {"nonce", "string|null", "the random id of the broker's process"},
     {0},
 };
 
 static const struct api_field member[] = {
-    {"address", "string", ""},
-    {"host", "string", ""},
+    {"address", "string", "the member's IP address and port"},
+    {"host", "string", "the member's host name"},
     {"nonce", "string|null", "the random id of the member's process"},
-    {"self", "boolean", "it is the broker that answers"},
+    {"self", "boolean", "the member is the broker that answers"},
     {"linked", "boolean", "this broker has a direct connection to it"},
     {"reachable", "boolean", "a chain of connections leads to it"},
-    {"able", "boolean", "it can be coordinator"},
-    {"away", "boolean", "it announced that it is stopping"},
-    {"coordinator", "boolean", ""},
-    {"records", "boolean", "its version supports records"},
-    {"large", "boolean", "its version accepts messages above 1 MiB"},
+    {"able", "boolean", "the member is able to be the coordinator"},
+    {"away", "boolean", "the member has announced that it is stopping"},
+    {"coordinator", "boolean", "the member is the coordinator"},
+    {"records", "boolean", "its release can replicate records, such as users and work groups"},
+    {"large", "boolean", "its release accepts messages above 1 MiB"},
     {"links", "string[]", "the members with which it is linked"},
-    {"lag", "integer|null", "how many messages it is not known to have"},
+    {"lag", "integer|null", "how many messages the member is not known to have"},
     {"heard_ms", "integer|null", "the age of the latest information about it"},
     {"health", "'ok'|'cannot store'|'behind'|'slow'|'stalling'|'not ready'|'unreachable'", ""},
     {"version?", "string|null", "only while the members' releases differ; null if it is unknown"},
@@ -481,19 +496,22 @@ static const struct api_field member[] = {
 };
 
 static const struct api_field head[] = {
-    {"stream", "string", ""},
-    {"head", "integer", "the highest sequence number on disk"},
+    {"stream", "string",
+     "the id of a stream, which holds the messages that one broker process has accepted"},
+    {"head", "integer", "the highest sequence number of that stream on this broker's disk"},
     {0},
 };
 
 static const struct api_field mqtt_counts[] = {
     {"clients", "integer", "connected clients"},
-    {"sessions", "integer", "including those of disconnected clients"},
-    {"filters", "integer", ""},
-    {"dropped", "integer", "messages, the sum of refused, too_long and expired"},
-    {"refused", "integer", ""},
-    {"too_long", "integer", ""},
-    {"expired", "integer", ""},
+    {"sessions", "integer", "all sessions, including those of disconnected clients"},
+    {"filters", "integer", "the topic filters to which MQTT clients have subscribed"},
+    {"dropped", "integer", "dropped messages: the sum of refused, too_long and expired"},
+    {"refused", "integer",
+     "publishes that were refused for their topic, their size or lack of rights"},
+    {"too_long", "integer",
+     "messages that were not sent because they exceed the client's packet size"},
+    {"expired", "integer", "messages that expired before they could be sent"},
     {0},
 };
 
@@ -501,38 +519,42 @@ static const struct api_field connector[] = {
     {"kind", "'bridge'|'hook'|'alarm'|'republish'", ""},
     {"name", "string", "the name of its section"},
     {"target", "string|null", "the scheme, host and port of the remote broker, if there is one"},
-    {"state", "'starting'|'standby'|'up'|'down'|'paused'", "standby: another broker runs it"},
+    {"state", "'starting'|'standby'|'up'|'down'|'paused'",
+     "standby means that another broker runs it"},
     {"broker", "string|null", "the broker that runs it"},
     {"backlog", "integer", "messages that the remote broker has not acknowledged yet"},
-    {"oldest_ms", "integer|null", "the age of the oldest of them"},
+    {"oldest_ms", "integer|null", "the age of the oldest message of the backlog"},
     {"sent", "integer", "messages that the remote broker has acknowledged"},
     {"received", "integer", "messages that a bridge has brought in"},
     {"dead", "integer", "messages that became dead letters"},
     {"removed", "integer", "messages that were removed before they could be sent"},
     {"failures", "integer", "requests or connections that failed"},
-    {"last_error", "string|null", "it stays after a recovery"},
+    {"last_error", "string|null", "the most recent error; it stays after a recovery"},
     {"last_error_time", "time|null", ""},
     {"watched_topics?", "integer", "the topics that an alarm watches"},
     {"last_value_time?", "time|null", "when the condition of an alarm last had a value"},
-    {"no_value_since?", "time", "the last fresh value of the topic that has waited longest"},
-    {"topics_without_value?", "integer", "topics that say nan or the like, or are past no-data"},
+    {"no_value_since?", "time", "when the topic that has waited longest last had a fresh value"},
+    {"topics_without_value?", "integer",
+     "topics whose value is nan or the like, or is older than the alarm's no-data"},
     {"runner?", "Connector", "in standby: the report of the broker that runs it"},
     {0},
 };
 
 static const struct api_field difference[] = {
-    {"kind", "string", "that of a section; or topic, for all rules for topics; or option"},
-    {"name", "string", "of the section or option"},
+    {"kind", "string", "the kind of a section; topic for all rules for topics; or option"},
+    {"name", "string", "the name of the section or option"},
     {"broker", "string", "the other broker"},
-    {"how", "'differs'|'only_here'|'only_there'", ""},
-    {"text", "string", "the same as a sentence"},
+    {"how", "'differs'|'only_here'|'only_there'",
+     "whether the two brokers have different values, or only one has a value"},
+    {"text", "string", "the difference as a sentence"},
     {0},
 };
 
 static const struct api_field engine_stream[] = {
     {"name", "string", ""},
-    {"leader?", "string", "present while the JetStream stream is up"},
-    {"problem?", "string", "present while it is not"},
+    {"leader?", "string",
+     "the server that leads the JetStream stream; present while the stream is up"},
+    {"problem?", "string", "why the stream is down; absent while it is up"},
     {"up", "boolean", ""},
     {"servers", "integer", "how many of its servers answer"},
     {"messages", "integer", ""},
@@ -540,7 +562,7 @@ static const struct api_field engine_stream[] = {
     {"max_bytes?", "integer", "the size at which it removes its oldest messages"},
     {"percent_full?", "integer", "bytes as a percentage of max_bytes"},
     {"held_by", "string[]", "the servers that hold its replicas; empty without a NATS cluster"},
-    {"lagging", "string[]", "those of them that are silent, or lack messages so far"},
+    {"lagging", "string[]", "the servers among them that are silent, or still lack messages"},
     {"warning?", "string", "present while its replicas hold different messages"},
     {0},
 };
@@ -550,33 +572,35 @@ static const struct api_field engine[] = {
     {"server?", "string", "the NATS server to which the broker is connected"},
     {"problem?", "string", ""},
     {"acknowledged", "string", "says whether an acknowledged message is on disk"},
-    {"streams", "EngineStream[]", "those that hold the messages"},
-    {"state_streams", "EngineStream[]", "those that hold the records and the MQTT sessions"},
+    {"streams", "EngineStream[]", "the JetStream streams that hold the messages"},
+    {"state_streams", "EngineStream[]",
+     "the JetStream streams that hold the records and the MQTT sessions"},
     {0},
 };
 
 static const struct api_field cluster[] = {
-    {"cluster", "string", "its name"},
+    {"cluster", "string", "the name of the cluster"},
     {"version", "string", "this broker's release"},
-    {"self", "Identity", ""},
-    {"ready", "boolean", ""},
+    {"self", "Identity", "the broker that answers"},
+    {"ready", "boolean", "true if this broker is ready for clients"},
     {"missing", "integer", "messages that this broker must fetch to become ready"},
     {"disk", "'ok'|'full'|'hanging'", ""},
     {"lamport", "integer", "the broker's Lamport clock"},
     {"stamp", "integer", "the highest Lamport time on its disk"},
-    {"coordinator", "Identity|null", ""},
+    {"coordinator", "Identity|null", "null while there is no coordinator"},
     {"epoch", "integer", "the coordinator's term"},
     {"election", "string", "this broker's state in the election, such as lead or follow"},
     {"members", "Member[]", ""},
-    {"heads", "Head[]", ""},
+    {"heads", "Head[]", "how much of each stream this broker has"},
     {"lack", "integer", "messages that peers have and this broker lacks"},
     {"retained", "integer", "how many topics have a retained message"},
     {"io_uring", "boolean", "whether the broker sends through io_uring when it is busy"},
     {"mqtt", "MqttCounts", ""},
-    {"queries?", "Queries", "requests to /query and /series"},
+    {"queries?", "Queries", "the requests to /query and /series"},
     {"statistics?", "Statistics", "if this broker keeps statistics"},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
-    {"remote_connectors?", "Connector[]", "those that other brokers run, and this one lacks"},
+    {"remote_connectors?", "Connector[]",
+     "the bridges and hooks that other brokers run, and that this one lacks"},
     {"groups?", "GroupFigures[]", "the work groups, apart from those of hooks"},
     {"differences?", "Difference[]", "how the configurations of reachable brokers differ"},
     {"warning?", "string", "present if the broker requires no login and listens beyond loopback"},
@@ -589,24 +613,26 @@ static const struct api_field cluster[] = {
 };
 
 static const struct api_field abandoned_topics[] = {
-    {"count", "integer", "an estimate"},
-    {"filter?", "string", "of their largest family, if the caller may read all that it matches"},
+    {"count", "integer", "the estimated number of topics that nobody uses"},
+    {"filter?", "string",
+     "a filter for the largest family of these topics, if the caller may read all that it matches"},
     {"warning", "string", ""},
     {0},
 };
 
 static const struct api_field refused_reload[] = {
     {"time", "time", ""},
-    {"problem", "string", ""},
+    {"problem", "string", "why the reload was refused"},
     {0},
 };
 
 static const struct api_field option[] = {
     {"section?", "string", "the header of its section"},
     {"name", "string", ""},
-    {"value", "string", "with (hidden) in the place of what may be a secret"},
-    {"source", "'default'|'file'|'environment'|'flag'|'reload-guard'", ""},
-    {"line?", "integer", "of the configuration file"},
+    {"value", "string", "(hidden) replaces anything that may be a secret"},
+    {"source", "'default'|'file'|'environment'|'flag'|'reload-guard'",
+     "where the value comes from"},
+    {"line?", "integer", "the number of its line in the configuration file"},
     {0},
 };
 
@@ -634,10 +660,10 @@ static const struct api_field forgotten[] = {
 /* ---- clients and users ---- */
 
 static const struct api_field rate_interval[] = {
-    {"length_ms", "integer", "about two seconds"},
-    {"publishes", "integer", "during the interval"},
-    {"deliveries", "integer", "during the interval"},
-    {"connections", "integer", "open at the end of the interval"},
+    {"length_ms", "integer", "the length of the interval, which is about two seconds"},
+    {"publishes", "integer", "the publishes during the interval"},
+    {"deliveries", "integer", "the deliveries during the interval"},
+    {"connections", "integer", "the connections that were open at the end of the interval"},
     {"file_bytes", "integer", "the size of broker.db at the end of the interval"},
     {0},
 };
@@ -655,18 +681,19 @@ static const struct api_field disk[] = {
 static const struct api_field rights[] = {
     {"user", "string", "the caller's name; empty without a login"},
     {"read", "boolean", "the caller may read some of the topics that # matches"},
-    {"statistics", "boolean", "it may read, and the broker keeps statistics"},
-    {"points?", "boolean", "true if it may list the statistics of some written points"},
-    {"monitor", "boolean", "it may see the cluster and its clients"},
-    {"viewer?", "boolean", "true if it may only look"},
-    {"restricted?", "boolean", "true if a rule denies it some topics for reading"},
-    {"admin", "boolean", "it may do everything"},
+    {"statistics", "boolean", "the caller may read, and the broker keeps statistics"},
+    {"points?", "boolean",
+     "true if the caller may list the statistics of some points written in line protocol"},
+    {"monitor", "boolean", "the caller may see the cluster and its clients"},
+    {"viewer?", "boolean", "true if the caller may only look"},
+    {"restricted?", "boolean", "true if a rule forbids the caller to read some topics"},
+    {"admin", "boolean", "the caller may do everything"},
     {0},
 };
 
 static const struct api_field rates[] = {
     {"intervals", "RateInterval[]", "up to 150, the oldest first"},
-    {"disk?", "Disk", "with the engine embedded"},
+    {"disk?", "Disk", "present with the embedded engine"},
     {0},
 };
 
@@ -675,14 +702,14 @@ static const struct api_field session[] = {
     {"connected", "boolean", ""},
     {"broker", "string", "the broker that has the session, as host:port"},
     {"user", "string", ""},
-    {"address?", "string", "of the current or last connection"},
-    {"websocket?", "boolean", ""},
+    {"address?", "string", "the client's address in its current or last connection"},
+    {"websocket?", "boolean", "true if the client uses MQTT over WebSocket"},
     {"version?", "integer", "3 for MQTT 3.1, 4 for 3.1.1, and 5 for 5.0"},
     {"keep_alive?", "integer", "the interval in seconds"},
     {"connected_at?", "time", ""},
     {"messages_per_second?", "number",
-     "that a connected client has published in the last 5 to 10 s"},
-    {"bytes_per_second?", "integer", "likewise, with topics and properties"},
+     "the rate at which a connected client has published in the last 5 to 10 s"},
+    {"bytes_per_second?", "integer", "the same rate in bytes, including topics and properties"},
     {"left_at?", "time", "when the client last left this broker"},
     {"left_reason?", "string", "why it left, such as keep_alive_timeout"},
     {"ended?", "boolean", "the session is over"},
@@ -693,7 +720,7 @@ static const struct api_field session[] = {
     {"expiry", "integer|null", "the session expiry interval in seconds; null means never"},
     {"in_flight", "integer", "unacknowledged messages to the client"},
     {"filters", "integer", "how many subscriptions the session has"},
-    {"first_filters", "string[]", "up to ten of them"},
+    {"first_filters", "string[]", "the filters of up to ten of these subscriptions"},
     {0},
 };
 
@@ -701,7 +728,7 @@ static const struct api_field session_list[] = {
     {"sessions", "Session[]", ""},
     {"next", "integer|null", "if there may be more sessions: pass it as from"},
     {"total", "integer", "all sessions of the brokers that have answered, even moved ones"},
-    {"missing?", "MissingBroker[]", "with all=1"},
+    {"missing?", "MissingBroker[]", "with all=1: the brokers that have not answered"},
     {0},
 };
 
@@ -710,21 +737,21 @@ static const struct api_field program[] = {
     {"address", "string", "its IP address, without a port"},
     {"protocol", "'http'|'json'|'http+json'", ""},
     {"connections", "integer", "its open connections that have published or read"},
-    {"messages_per_second", "number", "published, over the last 5 to 10 s"},
-    {"bytes_per_second", "number", "published, over the last 5 to 10 s"},
+    {"messages_per_second", "number", "the rate at which it has published in the last 5 to 10 s"},
+    {"bytes_per_second", "number", "the same rate in bytes"},
     {"reads_per_second", "number", "messages and jobs sent to it, over the last 5 to 10 s"},
-    {"published", "integer", "messages since it has been listed"},
-    {"read", "integer", "messages and jobs since it has been listed"},
+    {"published", "integer", "the messages that it has published since it entered the list"},
+    {"read", "integer", "the messages and jobs that it has read since it entered the list"},
     {"lag_ms", "integer", "the age of the last message sent to it; 0 if it has caught up"},
     {"idle_ms", "integer", "the time since it last published, read or waited for messages"},
-    {"broker", "string", "host:port"},
+    {"broker", "string", "the broker that it uses, as host:port"},
     {0},
 };
 
 static const struct api_field program_list[] = {
     {"programs", "Program[]", ""},
     {"total", "integer", "all programs that match, even beyond the limit"},
-    {"missing?", "MissingBroker[]", "with all=1"},
+    {"missing?", "MissingBroker[]", "with all=1: the brokers that have not answered"},
     {0},
 };
 
@@ -737,36 +764,36 @@ static const struct api_field missing_broker[] = {
 static const struct api_field kicked[] = {
     {"broker", "string", "the broker that had the session"},
     {"disconnected", "boolean", "false if the client was not connected"},
-    {"missing", "MissingBroker[]", ""},
+    {"missing", "MissingBroker[]", "the brokers that have not answered"},
     {0},
 };
 
 static const struct api_field refusal[] = {
-    {"time", "time", "of the last repeat"},
-    {"first_time", "time", ""},
+    {"time", "time", "when it last happened"},
+    {"first_time", "time", "when it first happened"},
     {"count", "integer", "how often it has happened"},
     {"kind", "'connection'|'login'|'publish'|'subscription'|'request'|'delivery'|'closed'|'lost'",
-     ""},
+     "what was refused; closed and lost are connections that have ended"},
     {"code", "string", "the cause, for programs"},
     {"client?", "string", "the client id"},
     {"user?", "string", ""},
-    {"address", "string", ""},
+    {"address", "string", "the client's address"},
     {"port?", "integer", "the broker's port to which the client had connected"},
     {"subject?", "string", "the topic, filter, request or web page"},
     {"detail", "string", "the cause and the remedy"},
-    {"broker", "string", "host:port"},
+    {"broker", "string", "the broker at which it happened, as host:port"},
     {0},
 };
 
 static const struct api_field refusal_list[] = {
     {"refusals", "Refusal[]", ""},
-    {"missing?", "MissingBroker[]", "with all=1"},
+    {"missing?", "MissingBroker[]", "with all=1: the brokers that have not answered"},
     {0},
 };
 
 static const struct api_field user[] = {
     {"name", "string", ""},
-    {"role", "'admin'|'viewer'|'monitor'|''", ""},
+    {"role", "'admin'|'viewer'|'monitor'|''", "empty if the user has no role"},
     {"publish", "string[]", "the filters to which the user may publish"},
     {"subscribe", "string[]", "the filters to which the user may subscribe"},
     {"deny_publish?", "string[]", "filters to which the user may never publish"},
@@ -790,8 +817,9 @@ static const struct api_field user_list[] = {
 
 static const struct api_field user_change[] = {
     {"add?", "boolean", "add the user instead of changing an existing one"},
-    {"hash?", "string", "sha256: and a secret's hash in hex, or as from mosquitto_passwd"},
-    {"role?", "'admin'|'viewer'|'monitor'|''", ""},
+    {"hash?", "string",
+     "sets the secret: sha256: and the secret's SHA-256 in hex, or a hash from mosquitto_passwd"},
+    {"role?", "'admin'|'viewer'|'monitor'|''", "the empty string means no role"},
     {"publish?", "string[]", "the filters to which the user may publish"},
     {"subscribe?", "string[]", "the filters to which the user may subscribe"},
     {"deny_publish?", "string[]", "filters to which the user may never publish"},
