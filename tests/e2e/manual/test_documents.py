@@ -61,8 +61,9 @@ CLEAR = (
     "store: ... transactions at the end of ... cannot be read",
 )
 GUIDE = "docs/guides/{}.md".format
-# Each of these pages has a test below, in test_bridges.py, in test_client_recipes.py or in test_socket_io.py.
-WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", *map(GUIDE, ["PYTHON", "JAVASCRIPT", "RECIPES", "WORKERS", "CELERY", "SOCKET-IO", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
+# Each of these pages has a test below, in test_bridges.py, test_client_recipes.py, test_references.py or test_socket_io.py.
+WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", "docs/reference/HTTP-CALLS.md",
+                 *map(GUIDE, ["PYTHON", "JAVASCRIPT", "RECIPES", "WORKERS", "CELERY", "SOCKET-IO", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
 WITH_COMMANDS = [name for name in documents() if any(kind in ("run", "tree") for _, kind, _ in steps(name))]
 GO_PACKAGES = "/usr/share/gocode"
 
