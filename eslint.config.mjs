@@ -20,6 +20,6 @@ export default [
     },
   },
   // Tests run in Node.js, and send some of their functions to a browser.
-  {files: ["src/page/**", "tests/**"], languageOptions: {globals: globals.browser}},
-  {ignores: ["src/page/**"], languageOptions: {globals: globals.node}},
+  {files: ["src/page/**", "tools/docs/**", "tests/**"], languageOptions: {globals: globals.browser}},
+  {ignores: ["src/page/**", "tools/docs/**"], languageOptions: {globals: globals.node}},
 ];
