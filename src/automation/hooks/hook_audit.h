@@ -14,6 +14,9 @@
  * the truth twice.  A correction is a job in the hook's queue, so it shares the hook's retries, but
  * it never becomes a dead letter.
  *
+ * Posting every alarm that has changed during a disturbance would need no notes.  But a phone would
+ * then ring twice for each of them, after any cut and any change of the broker that runs the hook.
+ *
  * A broker *owes* each state that it stores, whether or not it runs the hook.  The debt ends when
  * the group finishes the state while the log still has it.  If retention comes first, during an
  * outage, a takeover or a stop, the group skips the message.  But the store keeps the newest state

@@ -17,6 +17,9 @@
  * Retention may remove messages before the client has read them.  Their topics are unknown, so the
  * session notes their positions, and the client gets those that are still the value of a topic.
  *
+ * One list of disturbed topics for the whole broker would not do.  A position in it means nothing
+ * at another broker or after a restart, so each move with a debt would repeat all values.
+ *
  * A session takes its topics along in a move or an orderly stop.  Beyond the limits, and after a
  * crash, it knows only that it owes something, and the client gets all its retained messages again.
  */
