@@ -4,7 +4,7 @@
 
 #include "front/front.h"
 
-/* Appends the JSON object that answers GET /rates (docs/operation/PAGE.md). */
+/* Appends the JSON object that answers GET /rates (docs/reference/HTTP-CALLS.md). */
 void server_render_rates(const struct server *s, struct buf *out);
 /* Returns true if busy turns send their output in batches (io/sock_batch.h). */
 bool server_uses_io_uring(struct server *s);

@@ -130,8 +130,8 @@ on_previewed(struct statistics_job *job, struct server *s)
     mem_free(j);
 }
 
-/* docs/operation/DELETE.md describes the object of a dry run.  That of an undo has the members of
- * struct undo_check. */
+/* docs/reference/HTTP-CALLS.md describes the object of a dry run.  That of an undo has the members
+ * of struct undo_check. */
 static void
 start_preview(struct server *s, const struct inquiry *q, preview_done *done, void *ctx)
 {

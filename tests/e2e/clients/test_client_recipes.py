@@ -56,7 +56,7 @@ def test_four_recipes_fit_into_32_lines(tmp_path):
 @pytest.mark.loopback_only
 @pytest.mark.parametrize("name", ["PYTHON", "JAVASCRIPT"])
 def test_the_guide(name, packages, modules, tmp_path):
-    # Broken if a new user's first programs do not work as shown.
+    # Broken if a new user's first programs do not work as shown, or the worker does not survive its broker.
     link_modules(tmp_path, *modules)
     with Reader(tmp_path, {"PYTHONPATH": f"{packages}/python"}) as reader:
         reader.follow(f"docs/guides/{name}.md")
