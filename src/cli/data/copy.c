@@ -28,6 +28,7 @@
 #include "cli/find_broker.h"
 #include "cli/stop.h"
 #include "cli/data/target.h"
+#include "core/types/vector.h"
 #include "io/clock.h"
 
 #include <poll.h>
@@ -97,6 +98,7 @@ struct copy {
     struct progress       progress;
     struct move          *move; /* outlives a failed attempt */
     struct key_fate       keys;
+    struct vector         reached; /* the messages that this run has read from --from */
     /* A bitmap for each stream of the old log, with a bit for each message that has a copy. */
     uint8_t **copied_bits;
     /* The sorted ids of copied messages that the bitmaps do not cover: messages that retention has
@@ -264,18 +266,28 @@ read_earlier_copies(struct copy *c)
 /* ---- copying ---- */
 
 /* A delayed message that has been carried is published in both clusters.  The notes of an earlier
- * move would replace those of this one. */
+ * move would replace those of this one.  A copy that has been removed from --to would be a new job
+ * there; but other topics with `$` may have been outside the filters of the earlier run. */
 static bool
 is_left_out(struct copy *c, const struct source_message *m)
 {
-    if (options_flag(c->o, "move") && str_starts(view_raw(&m->view, "topic"), STR(MOVE_NOTES)))
-        return true;
-    return move_has_carried(c->move, &m->view) && !is_copied(c, (struct id){m->stream, m->seq});
+    const struct str topic = view_raw(&m->view, "topic");
+    if (!options_flag(c->o, "move"))
+        return false;
+    const bool was_copied = vector_has(&c->move->record.copied, (struct mark){m->stream, m->seq}) &&
+                            (!str_starts(topic, STR("$")) || is_made_by_group(topic));
+    return str_starts(topic, STR(MOVE_NOTES)) ||
+           ((was_copied || move_has_carried(c->move, &m->view)) &&
+            !is_copied(c, (struct id){m->stream, m->seq}));
 }
 
 static int
 copy_message(struct copy *c, const struct source_message *m)
 {
+    /* A retained or last message may be newer than the next ones of the log. */
+    const struct source_stream *stream = source_stream(&c->from, m->stream);
+    if (c->from.state == SOURCE_LOG || (stream && m->seq <= stream->floor))
+        (void)!vector_raise(&c->reached, (struct mark){m->stream, m->seq});
     if (is_copied(c, (struct id){m->stream, m->seq}) || is_left_out(c, m))
         return EXIT_OK;
     if (options_flag(c->o, "move"))
@@ -322,7 +334,8 @@ copy_next_page(struct copy *c)
     return code;
 }
 
-/* Copies the messages that the old cluster has by now, although more may keep coming. */
+/* Copies the messages that the old cluster has by now, although more may keep coming, and records
+ * how far the copy has got. */
 static int
 catch_up(struct copy *c)
 {
@@ -333,7 +346,10 @@ catch_up(struct copy *c)
         is_done = source_has_passed(&c->from, &present);
     }
     source_close(&present);
-    return code;
+    if (code != EXIT_OK || c->out.failed > 0)
+        return code;
+    move_record_add_copied(&c->move->record, &c->reached);
+    return move_record_save(&c->move->record, c->to.h);
 }
 
 /* Every job that is finished at --from has to have its copy before the new group hears of it. */
@@ -530,6 +546,7 @@ free_copy(struct copy *c)
         mem_free(c->copied_bits[i]);
     mem_free(c->copied_bits);
     mem_free(c->outside_ids);
+    vector_fini(&c->reached);
 }
 
 /* Runs the copy; with --follow, it starts over after each failure.  Only the new cluster knows

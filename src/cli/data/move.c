@@ -323,11 +323,9 @@ int
 move_check_direction(const struct move *m, const struct source *to)
 {
     struct move_record record = {0};
-    char               id[MARK_TEXT_BYTES];
-    int                code = move_record_load(&record, m->from);
+    int                code   = move_record_load(&record, m->from);
     for (size_t i = 0; code == EXIT_OK && i < to->stream_count; i++) {
-        mark_text((struct mark){.stream = to->stream[i].id}, id);
-        if (move_record_has(&record, MOVED_STREAM, str_of(id))) {
+        if (vector_seq(&record.copied, to->stream[i].id) > 0) {
             cli_sayf(m->o, "--from has been moved from --to, which would get its own messages and "
                            "jobs a second time: move into an empty cluster\n");
             code = EXIT_USAGE;

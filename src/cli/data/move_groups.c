@@ -486,12 +486,7 @@ start_group(struct move *m, struct moved_group *g, const struct source *source)
 int
 move_start_groups(struct move *m, const struct source *source)
 {
-    char id[MARK_TEXT_BYTES];
-    for (size_t i = 0; i < source->stream_count; i++) {
-        mark_text((struct mark){.stream = source->stream[i].id}, id);
-        move_record_add(&m->record, MOVED_STREAM, str_of(id));
-    }
-    int code = move_record_save(&m->record, m->to);
+    int code = EXIT_OK;
     GROUPS_EACH (g, m)
         if (code == EXIT_OK && !g->is_handed_over)
             code = start_group(m, g, source);

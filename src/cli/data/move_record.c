@@ -2,6 +2,8 @@
 
 #include "base/hash.h"
 #include "cli/data/move.h"
+#include "core/types/types_text.h"
+#include "core/types/vector.h"
 
 #include <stdio.h>
 
@@ -13,7 +15,6 @@ static const char *const fact_name[] = {
     [MOVED_USER]    = "user",
     [MOVED_GROUP]   = "group",
     [MOVED_DELAYED] = "delayed",
-    [MOVED_STREAM]  = "stream",
 };
 
 static uint64_t
@@ -28,7 +29,10 @@ add_lines(struct move_record *r, struct str lines)
     while (lines.n > 0) {
         struct str       line = str_take_until(&lines, '\n');
         const struct str kind = str_take_until(&line, ' ');
-        if (!map_get(&r->hashes, hash_fact(kind, line)))
+        struct mark      mark;
+        if (str_eq(kind, STR("through")) && mark_parse(line, &mark))
+            (void)!vector_raise(&r->copied, mark); /* at worst, a message is copied again */
+        else if (!map_get(&r->hashes, hash_fact(kind, line)))
             map_add(&r->hashes, hash_fact(kind, line), r);
     }
 }
@@ -71,6 +75,19 @@ move_record_add(struct move_record *r, enum move_fact kind, struct str name)
     buf_sayf(&r->unsaved, "%s %.*s\n", fact_name[kind], STR_ARG(name));
 }
 
+void
+move_record_add_copied(struct move_record *r, const struct vector *copied)
+{
+    char id[MARK_TEXT_BYTES];
+    for (uint32_t i = 0; i < copied->count; i++) {
+        if (vector_has(&r->copied, copied->at[i]) ||
+            vector_raise(&r->copied, copied->at[i]) != ERR_OK)
+            continue;
+        mark_text(copied->at[i], id);
+        buf_sayf(&r->unsaved, "through %s\n", id);
+    }
+}
+
 /* The topic is a hash of the lines, so no run replaces the facts of another. */
 int
 move_record_save(struct move_record *r, struct hearsay *h)
@@ -94,5 +111,6 @@ void
 move_record_fini(struct move_record *r)
 {
     map_fini(&r->hashes);
+    vector_fini(&r->copied);
     buf_fini(&r->unsaved);
 }

@@ -12,20 +12,24 @@
 
 #include "base/buf.h"
 #include "base/map.h"
+#include "core/types/types.h"
 #include "hearsay.h"
 
-enum move_fact { MOVED_USER, MOVED_GROUP, MOVED_DELAYED, MOVED_STREAM };
+enum move_fact { MOVED_USER, MOVED_GROUP, MOVED_DELAYED };
 
 /* A zeroed struct is empty. */
 struct move_record {
-    struct map hashes;  /* of the lines */
-    struct buf unsaved; /* lines */
+    struct map    hashes;  /* of the lines */
+    struct vector copied;  /* of the old log; its lines are "through ID" */
+    struct buf    unsaved; /* lines */
 };
 
 /* Adds the facts that the broker's cluster has. */
 int  move_record_load(struct move_record *r, struct hearsay *h);
 bool move_record_has(const struct move_record *r, enum move_fact kind, struct str name);
 void move_record_add(struct move_record *r, enum move_fact kind, struct str name);
+/* Adds that all messages which `copied` covers have had their copies. */
+void move_record_add_copied(struct move_record *r, const struct vector *copied);
 /* Publishes the facts that have been added since the last success. */
 int  move_record_save(struct move_record *r, struct hearsay *h);
 void move_record_fini(struct move_record *r);

@@ -187,6 +187,20 @@ def test_a_new_run_brings_back_nothing_that_was_removed(cluster: Cluster, tmp_pa
     assert "work group g is paused at --from" in copy(old, new, *move)
 
 
+def test_a_new_run_does_not_copy_a_deleted_job_again(cluster: Cluster) -> None:
+    # Broken if an erased message returns, and runs as a new job although it was finished.
+    old, new = apart(cluster), apart(cluster)
+    groups.make(old)
+    old.publish("t/0", "finished")
+    assert drain(old) == ["finished"]
+    copy(old, new, "--move")
+    assert new.http("DELETE", "/topics/t/0").status == 200
+    wait_for(lambda: new.read_all() == [], what="the deletion")
+    old.publish("t/0", "later")
+    copy(old, new, "--move")
+    assert drain(new) == ["later"]
+
+
 def test_a_move_back_into_the_old_cluster_is_refused(cluster: Cluster) -> None:
     # Broken if the old cluster gets copies of its own messages, and runs them as new jobs.
     old, new = apart(cluster), apart(cluster)
