@@ -77,7 +77,10 @@ hook_points_add(struct hook_points *all, struct page *version)
     for (; at > 0 && is_lower(version->entry, p->version[at - 1]->entry); at--)
         p->version[at] = p->version[at - 1];
     p->version[at] = version;
-    p->first_owed += at < p->first_owed && p->first_owed != NOT_POSTED;
+    /* A version that this broker has posted may have overwritten the fields of the new one, unless
+     * the new one is the lowest. */
+    if (p->first_owed != NOT_POSTED && at < p->first_owed)
+        p->first_owed = at > 0 ? at : p->first_owed + 1;
     all->bytes += sizeof *version + hook_cache_size_of(version->entry);
     list_move_back(&all->all, &p->link);
     if (p->first_owed < p->count)

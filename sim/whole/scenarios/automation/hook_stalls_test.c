@@ -219,6 +219,28 @@ SCENARIO(the_point_that_wins_after_a_cut_is_posted_last)
     }
 }
 
+/* The version from the other side lies between two that A has posted, and only the first of those
+ * has a total. */
+SCENARIO(a_field_that_wins_after_a_cut_is_posted_last)
+{
+    start_with(2, LINES);
+    net_isolate(1u << A);
+    world_run_for(SETTLE_MS);
+    for (int i = 0; i < 20; i++)
+        expect_http(204, B, "POST /write?db=home&precision=s", text_of("other x=1 %d", i));
+    write_total(B, 2);
+    world_run_for(5000);
+    write_total(A, 1);
+    for (int i = 0; i < 60; i++)
+        expect_http(204, A, "POST /write?db=home&precision=s", text_of("other y=1 %d", 100 + i));
+    expect_http(204, A, "POST /write?db=home&precision=s", "energy power=7 1000");
+    world_run_for(SETTLE_MS);
+    expect_text(got, "21");
+    net_heal_all();
+    world_run_for(SETTLE_MS);
+    expect_last_total('2', "");
+}
+
 SCENARIO(a_healthy_cluster_posts_each_version_of_a_point_once)
 {
     start_with(2, LINES "wait = 5s\n");
