@@ -61,7 +61,7 @@ struct http_param {
     }
 #define HTTP_PARAM_EARLY                                                                           \
     HTTP_PARAM("early", FLAG, "do not wait for deferred messages to reach the disk")
-#define HTTP_FROM_HELP "the member next of the previous answer"
+#define HTTP_FROM_HELP "the value of `next` in the previous answer"
 #define HTTP_BAD_ESCAPE "a % in a parameter must be followed by two hex digits"
 
 /* Says which body has parameters (http_form.h).  Those of the URL come first. */
