@@ -110,10 +110,13 @@ look_at_logs(void)
             s->gone_at = cast_now();
 }
 
+/* After a leap, a broker may remove a message that an old backup brings back before the end. */
 static void
 on_look_due(void *timer)
 {
-    if (cast.history->messages_count > 0 && plan_has(cast.plan, FAULT_retention))
+    if (cast.history->messages_count > 0 &&
+        (plan_has(cast.plan, FAULT_retention) ||
+         incident_find(1 << INCIDENT_LEAP, ANY_BROKER, 0, WORLD_NEVER)))
         look_at_logs();
     world_timer_set(timer, LOOK_MS);
 }
