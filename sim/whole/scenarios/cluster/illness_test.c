@@ -347,6 +347,26 @@ SCENARIO(a_will_and_an_ordered_job_do_not_wait_for_an_overdue_commit)
     expect_http(200, B, "GET /readyz", "");
 }
 
+/* Each comparison of records waits for B's disk, so B needs long to reach its old wills. */
+SCENARIO(a_will_does_not_wait_for_a_broker_that_restarts_on_a_slow_disk)
+{
+    start_cluster(5);
+    connects(B, "client=device clean=1 will_topic=gone will_payload=device will_qos=1");
+    world_run_for(5000);
+    machine_kill(B);
+    disk_set_slow(B, 4000, 0);
+    machine_start(B);
+    for (uint32_t n = 0; n < 150; n++) {
+        const uint32_t broker = n % 4 == B ? E : n % 4;
+        connects(broker, "client=other%u clean=1 will_topic=other will_payload=x", n);
+        world_run_for(200);
+    }
+    expect_text(stored(A, "gone"), "device");
+    disk_set_slow(B, 0, 0);
+    world_run_for(60000);
+    expect_text(stored(A, "gone"), "device");
+}
+
 /* The broker loses nothing, and is not gone. */
 SCENARIO(a_slow_disk_raises_no_alarm)
 {

@@ -1,13 +1,18 @@
-/* restarts.h - notices the members that keep crashing, so that their wills do not wait for them.
+/* restarts.h - notices the members whose restarts fail, so that their wills do not wait for them.
  *
  * After a restart, the wills of the earlier process are left to the next one, which first gives
  * their clients MQTT_RETURN_MS to return.  A broker that crashes every few seconds never gets that
- * far, and is never unreachable for that long either.
+ * far, and is never unreachable for that long either.  On a slow disk, the next process may need a
+ * minute until it has its peers' records, without which it sends no will.
  *
- * A process is *part of a loop* during its first RESTARTS_YOUNG_MS, if its predecessor also began
- * within RESTARTS_LOOP_MS.  It will then not send an old will for some more seconds, so the
- * coordinator may do that.  The wait of such a will begins when this broker first finds the will's
- * record beside a later process, since the true end of the earlier one is not known. */
+ * So the coordinator sends the old wills of a member whose process is *failing*:
+ *
+ *   - during its first RESTARTS_YOUNG_MS, if its predecessor also began within RESTARTS_LOOP_MS;
+ *   - after that time, and up to RESTARTS_LOOP_MS, while it is not able to lead.
+ *
+ * The true end of the will's process is not known.  So the will's wait begins at the time from
+ * which the first such process could be failing.  A process that can send the will has done so
+ * before that wait is over. */
 #ifndef FRONT_MQTT_WILLS_RESTARTS_H
 #define FRONT_MQTT_WILLS_RESTARTS_H
 
@@ -27,8 +32,9 @@ struct restarts {
     struct member_process {
         struct addr addr;
         uint64_t    nonce;
-        struct mono loop_until;  /* a further restart before this time makes a loop */
-        struct mono young_until; /* 0 unless the process is part of a loop */
+        struct mono loop_until; /* a further restart before this time makes a loop */
+        struct mono fails_from; /* the earliest time at which the process may be failing */
+        bool        is_failing;
     } member[MEMBERS_MAX];
     struct ended_process {
         uint64_t    nonce;
@@ -37,10 +43,13 @@ struct restarts {
     } ended[RESTARTS_ENDED_MAX];
 };
 
-/* Call this each second.  Returns true if any member's process is part of a loop. */
+/* Call this each second.  Returns true if any member's process is failing. */
 bool restarts_review(struct restarts *r, const struct cluster_view *view, struct mono now);
-bool restarts_is_in_loop(const struct restarts *r, uint64_t nonce, struct mono now);
-/* Notes that a scan has met a will of this ended process.  Returns the time since the first one. */
-uint64_t restarts_note_will(struct restarts *r, uint64_t nonce, struct mono now);
+/* Returns the member whose present process has this nonce and is failing, or NULL. */
+const struct member_process *restarts_find_failing(const struct restarts *r, uint64_t nonce);
+/* Notes that a scan has met a will of this ended process, beside a failing successor.  Returns how
+ * long the will has waited. */
+uint64_t restarts_note_will(struct restarts *r, uint64_t nonce,
+                            const struct member_process *successor, struct mono now);
 
 #endif

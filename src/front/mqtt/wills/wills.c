@@ -533,17 +533,16 @@ is_due(struct mqtt_server *mqtt, const struct record *r, uint32_t delay_s)
 }
 
 /* Returns true if the will's process has been gone for MQTT_RETURN_MS plus the will's delay, and
- * its broker keeps crashing.  Each broker measures that time, because the office may move. */
+ * its successor is failing.  Each broker measures that time, because the office may move. */
 static bool
-is_left_by_crash_loop(struct mqtt_server *mqtt, const struct record *r)
+is_left_by_restart(struct mqtt_server *mqtt, const struct record *r)
 {
-    struct restarts   *restarts = &mqtt->wills->restarts;
-    const struct mono  now      = server_now(mqtt->server);
-    const uint64_t     present  = server_process_at(mqtt->server, read_home(r));
-    struct parsed_will f        = {0};
-    bool               is_left  = restarts_is_in_loop(restarts, present, now) && read_will(r, &f) &&
-                   f.nonce != 0 && f.nonce != present &&
-                   restarts_note_will(restarts, f.nonce, now) >=
+    struct restarts             *restarts = &mqtt->wills->restarts;
+    const struct member_process *present =
+        restarts_find_failing(restarts, server_process_at(mqtt->server, read_home(r)));
+    struct parsed_will f = {0};
+    bool is_left = present && read_will(r, &f) && f.nonce != 0 && f.nonce != present->nonce &&
+                   restarts_note_will(restarts, f.nonce, present, server_now(mqtt->server)) >=
                        MQTT_RETURN_MS + f.will.delay_s * (uint64_t)MS_PER_S;
     mem_free(f.room);
     return is_left;
@@ -570,7 +569,7 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
         const struct record *r      = &records->row[i];
         bool                 is_own = mqtt_server_is_own_will(mqtt, r);
         struct parsed_will   f      = {0};
-        bool is_left = !is_own && mqtt->wills->has_crash_loop && is_left_by_crash_loop(mqtt, r);
+        bool is_left = !is_own && mqtt->wills->has_bad_restart && is_left_by_restart(mqtt, r);
         if (is_own ? is_held_here(mqtt, r)
                    : !leads ||
                          !(is_left || server_is_lost(mqtt->server, read_home(r), MQTT_RETURN_MS)))
@@ -687,11 +686,11 @@ watch_cluster(struct mqtt_server *mqtt)
     if (w->had_others) {
         struct cluster_view view;
         server_cluster(mqtt->server, &view);
-        w->has_crash_loop = restarts_review(&w->restarts, &view, server_now(mqtt->server));
+        w->has_bad_restart = restarts_review(&w->restarts, &view, server_now(mqtt->server));
     } else {
-        w->has_crash_loop = false;
+        w->has_bad_restart = false;
     }
-    if (has_lost != w->had_lost || leads != w->led || w->has_crash_loop)
+    if (has_lost != w->had_lost || leads != w->led || w->has_bad_restart)
         w->scan_wait_s = 0;
     w->had_lost   = has_lost;
     w->led        = leads;
@@ -709,7 +708,7 @@ mqtt_wills_tick(struct mqtt_server *mqtt)
     watch_cluster(mqtt);
     will_proxy_tick(mqtt);
     bool is_wanted =
-        is_verifying(mqtt) || w->has_orphans || w->has_crash_loop || (w->had_lost && w->led);
+        is_verifying(mqtt) || w->has_orphans || w->has_bad_restart || (w->had_lost && w->led);
     if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
         start_scan(mqtt);
 }

@@ -14,7 +14,7 @@
  *
  *   - the broker to which the client connects next, at once, by the rules for a takeover;
  *   - the coordinator, when the broker has been unreachable for 10 s plus the will's delay,
- *     or keeps crashing for that long (restarts.h);
+ *     or its next processes have been failing for that long (restarts.h);
  *   - the broker's next process, 10 s after its start or when the delay is over.  It uses the saved
  *     will, or the record if its disk has none, for example because the disk was replaced.
  *
@@ -60,11 +60,11 @@ struct mqtt_wills {
     struct own_receipt unscanned; /* the publishes that the last scan may not have seen */
 
     /* The state of the cluster at the last tick. */
-    bool               had_others;     /* the cluster had another broker */
-    bool               had_lost;       /* a broker had been unreachable for 10 s */
-    bool               has_crash_loop; /* the process of a member was part of one */
-    bool               led;            /* this broker was the coordinator */
-    struct own_receipt since_tick;     /* the publishes that had no outcome then, and later ones */
+    bool               had_others;      /* the cluster had another broker */
+    bool               had_lost;        /* a broker had been unreachable for 10 s */
+    bool               has_bad_restart; /* the process of a member was failing (restarts.h) */
+    bool               led;             /* this broker was the coordinator */
+    struct own_receipt since_tick;      /* the publishes that had no outcome then, and later ones */
 
     struct restarts       restarts;
     struct lifecycle_hook hook;
