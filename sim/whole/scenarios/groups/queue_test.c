@@ -451,6 +451,22 @@ SCENARIO(a_dead_letter_outlasts_a_failed_commit)
     finds_no_job(A);
 }
 
+/* A lone broker has no peer that could hand the job out again. */
+SCENARIO(a_dead_letter_outlasts_the_full_disk_of_a_lone_broker)
+{
+    start_cluster(1);
+    make_group("");
+    add_job("one");
+    struct request *take = takes(A, "one");
+    disk_set_full(A, true);
+    status_of(http_begin(A, result("fail", take), "final=1"));
+    world_run_for(20000);
+    disk_set_full(A, false);
+    world_run_for(40000);
+    if (!is_text(stored(A, "$dead/g/job/x"), "one"))
+        takes(A, "one");
+}
+
 /* The same would happen if the letter has waited behind a commit that hangs. */
 SCENARIO(a_dead_letter_outlasts_a_hanging_disk)
 {
