@@ -44,6 +44,8 @@ def test_the_site_is_complete_and_works_offline(tmp_path):
             assert is_external_link or (page.parent / unquote(html.unescape(address))).is_file(), (page, address)
     assert not re.search(r"url\(|@import", (site / "site.css").read_text())
 
+    short, long = (search(site, f"{word} message size", tmp_path / "profile") for word in ("max", "maximum"))
+    assert short[:2] == long[:2]
     found = search(site, "How do I restore a backup?", tmp_path / "profile")
     assert any(url.startswith("docs/operation/BACKUP.html") for url in found[:3]), found
 

@@ -17,13 +17,25 @@
   );
   // Most readers look for today's product, and not for its source or its past.
   const FOR_FEW_READERS = /^(docs\/internals|src|bench|CHANGELOG|CONTRIBUTING)/;
+  // The stemmer does not know these abbreviations.
+  const LONG_FORMS = new Map([
+    ["max", "maximum"],
+    ["min", "minimum"],
+    ["config", "configuration"],
+    ["cert", "certificate"],
+  ]);
 
   /** @type {Map<string, string>} */
   const knownStems = new Map();
 
   /** @param {string} word */
+  function spellOut(word) {
+    return LONG_FORMS.get(word.toLowerCase()) ?? word.toLowerCase();
+  }
+
+  /** @param {string} word */
   function stemOf(word) {
-    if (!knownStems.has(word)) knownStems.set(word, lunr.stemmer(new lunr.Token(word.toLowerCase())).toString());
+    if (!knownStems.has(word)) knownStems.set(word, lunr.stemmer(new lunr.Token(spellOut(word))).toString());
     return knownStems.get(word) ?? word;
   }
 
