@@ -346,6 +346,26 @@ count_unread(struct bridge *b)
     }
 }
 
+void
+backlog_note_missed(struct bridge *b)
+{
+    b->backlog.has_gap        = true;
+    b->backlog.has_checkpoint = false;
+    b->position.is_resend_due = b->settings->resends_retained;
+    b->position.unsaved_count++;
+}
+
+/* A retained message that a peer supplies may come long after its gap, or without one. */
+static void
+note_supplied(struct bridge *b)
+{
+    struct past_view past = server_past(b->server);
+    if (past.is_behind || past.last_supplied == b->backlog.last_supplied)
+        return;
+    b->backlog.last_supplied = past.last_supplied;
+    backlog_note_missed(b);
+}
+
 static void
 note_gap(struct bridge *b, struct entry *gap)
 {
@@ -353,12 +373,8 @@ note_gap(struct bridge *b, struct entry *gap)
         return;
     b->totals.removed += gap->gap_to - gap->mark.seq + 1;
     b->backlog.unlogged_removed += gap->gap_to - gap->mark.seq + 1;
-    /* Retained messages outlive the log, so a resend follows the next checkpoint. */
-    b->backlog.has_gap        = true;
-    b->backlog.has_checkpoint = false;
-    b->position.is_resend_due = b->settings->resends_retained;
-    b->position.unsaved_count++;
-    end_counter(b); /* it may have counted these messages */
+    backlog_note_missed(b); /* retained messages outlive the log */
+    end_counter(b);         /* it may have counted these messages */
 }
 
 void
@@ -491,6 +507,8 @@ backlog_tick(struct bridge *b)
     struct mono     now = server_now(b->server);
     if (q->reader == 0 && b->settings->out.count > 0)
         open_reader(b);
+    if (q->reader != 0)
+        note_supplied(b);
     take_checkpoint(b);
     LIST_EACH(node, &q->items)
     {
@@ -523,7 +541,7 @@ backlog_report(const struct bridge *b, struct connector_report *report)
 void
 backlog_open(struct bridge *b)
 {
-    b->backlog = (struct backlog){0};
+    b->backlog = (struct backlog){.last_supplied = server_past(b->server).last_supplied};
     list_init(&b->backlog.items);
     b->backlog.is_at_end = b->settings->out.count == 0;
     if (b->settings->out.count > 0)

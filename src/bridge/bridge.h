@@ -82,7 +82,9 @@ struct backlog {
     uint64_t    last_number;
     uint64_t    reader;    /* the engine's session, or 0 */
     bool        is_at_end; /* the reader has found no further message */
-    bool        has_gap;   /* retention has removed messages since it was last there */
+    bool        has_gap;   /* it has missed messages since it was last there */
+
+    uint64_t last_supplied; /* of server_past(), when the reader last looked; see core/supplied.h */
 
     /* The reader's cursor, which becomes the position once the item `checkpoint_number` is done. */
     struct vector checkpoint;
@@ -111,6 +113,9 @@ void backlog_fill(struct bridge *b);
 void backlog_tick(struct bridge *b);
 /* Call this when another broker's progress has moved the position. */
 void backlog_on_merge(struct bridge *b);
+/* Call this when the reader may have missed a retained message.  A resend follows when the reader
+ * has reached the end of the log, and the far side has acknowledged what it has read. */
+void backlog_note_missed(struct bridge *b);
 /* Adds a retained message that the log will not supply. */
 void backlog_add_copy(struct bridge *b, const struct entry *e);
 bool backlog_is_full(const struct bridge *b);

@@ -14,10 +14,11 @@
  * message during OFFERING counts as one, or one for each of its filters.  That phase waits until
  * the queue has drained.
  *
- * Out.  A resend is due if the far side has no session, or if another broker may have run the
- * bridge at the same time.  A message that has lost against one that crossed earlier goes without
- * its flag.  Its topic is then *owed*: a copy of the winner follows.  So is the topic of a message
- * from before the connection, if the far side may drop that message as a repeat.
+ * Out.  A resend is due if the far side has no session, if another broker may have run the bridge
+ * at the same time, or if the reader of the log has missed a retained message.  A message that has
+ * lost against one that crossed earlier goes without its flag.  Its topic is then *owed*: a copy of
+ * the winner follows.  So is the topic of a message from before the connection, if the far side may
+ * drop that message as a repeat.
  *
  * Both ways.  A change in the backlog wins, so an incoming message of its topic is stored without
  * the flag.  Otherwise the far side wins, and gets a copy only if it has offered nothing.  If two

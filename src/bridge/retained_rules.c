@@ -2,6 +2,7 @@
 #include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "front/mqtt/headers.h"
+#include "front/past.h"
 #include "front/take.h"
 #include "bridge/bridge.h"
 
@@ -25,6 +26,8 @@ has_unsent_change(const struct bridge *b, const struct crossing *row)
 {
     if (row->has_copy)
         return true;
+    if (server_has_closed_before(b->server, row->unsent))
+        return false;
     if (row->unsent.seq == 0 || vector_has(&b->position.cursor, row->unsent))
         return false;
     /* A retired stream leaves the cursor, whose stamp then covers the stream's messages. */
@@ -326,7 +329,7 @@ static bool
 is_behind_reader(const struct bridge *b, const struct crossing *row, const struct entry *e)
 {
     return e->live != 0 || vector_has(&b->position.cursor, e->mark) ||
-           server_has_removed(b->server, e->mark) ||
+           server_has_removed(b->server, e->mark) || server_has_closed_before(b->server, e->mark) ||
            (row->way == CROSSED_OUT && row->lamport == e->lamport && row->stream == e->mark.stream);
 }
 
@@ -349,8 +352,13 @@ retained_load_outgoing(struct bridge *b, const struct entry *e)
         note_unsent_change(row, e);
         return;
     }
-    if (crossing_yields_to(row, e))
-        note_crossing(b, row, e, CROSSED_OUT);
+    if (crossing_yields_to(row, e)) {
+        if (server_has_closed_before(b->server, e->mark) &&
+            !vector_has(&b->position.cursor, e->mark))
+            backlog_note_missed(b); /* no gap will tell the reader */
+        else
+            note_crossing(b, row, e, CROSSED_OUT);
+    }
     /* With two runners, a message that has lost against this empty one may have crossed after it.
      * The resend leaves out cleared topics, and only a topic that also comes in gets an offer. */
     if (e->body.n == 0 && b->retained.has_rival && b->settings->resends_retained &&

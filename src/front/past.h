@@ -16,6 +16,9 @@ int64_t server_published_by(const struct server *s, const struct entry *e);
 uint64_t server_supplied_position(const struct server *s, const struct entry *e);
 /* See broker_has_supplied_from(). */
 bool server_has_supplied_from(const struct server *s, struct mark m);
+/* Has the log closed the message's stream without it?  A peer may still supply the message, but
+ * readers get no gap for it before the stream retires here. */
+bool server_has_closed_before(const struct server *s, struct mark m);
 /* Returns the vector that `latest` stands for: the further of the visible heads and those that
  * linked peers have announced.  It is valid until the next call of the server. */
 const struct vector *server_latest_vector(const struct server *s);

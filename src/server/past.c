@@ -38,6 +38,15 @@ server_has_supplied_from(const struct server *s, struct mark m)
     return server_broker(s) && broker_has_supplied_from(server_broker(s), m);
 }
 
+bool
+server_has_closed_before(const struct server *s, struct mark m)
+{
+    if (!server_broker(s))
+        return false;
+    const struct stream *stream = journal_find(broker_journal(server_broker(s)), m.stream);
+    return stream && stream_is_closed(stream) && stream->held < m.seq;
+}
+
 const struct vector *
 server_latest_vector(const struct server *s)
 {

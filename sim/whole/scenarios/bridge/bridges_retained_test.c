@@ -637,4 +637,51 @@ SCENARIO(a_tie_that_ages_out_is_copied_by_the_second_broker)
     age_out_a_change_with_the_same_stamp(B);
 }
 
+/* A changes the state while B is off, and retires its stream.  B then gets the change without the
+ * log.  Its readers get no gap, because B still has the beginning of that stream. */
+static void
+miss_a_change_of_a_retired_stream(void)
+{
+    open_site(2);
+    for (uint32_t i = A; i <= B; i++)
+        machine_set_option(i, "retention", "2d");
+    set_bridge(B, HUB, "out = t");
+    start_cluster(2);
+    start_broker(HUB);
+    expect_soon(retained(B, STATE), "1");
+    retain(A, "t", "open");
+    expect_soon(retained(HUB, "t"), "open");
+    world_run_for(10000);
+    stop_broker(B);
+    retain(A, "t", "closed");
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+}
+
+SCENARIO(a_change_of_a_retired_stream_is_copied_if_it_arrives_before_the_bridge_runs)
+{
+    miss_a_change_of_a_retired_stream();
+    set_bridge(B, HUB, NULL);
+    start_broker(B);
+    expect_soon(retained(B, "t"), "closed");
+    stop_broker(B);
+    set_bridge(B, HUB, "out = t");
+    start_broker(B);
+    world_run_for(30000);
+    expect_text(retained(HUB, "t"), "closed");
+}
+
+SCENARIO(a_change_of_a_retired_stream_is_copied_if_it_arrives_while_the_bridge_is_up)
+{
+    miss_a_change_of_a_retired_stream();
+    net_isolate(1u << A);
+    start_broker(B);
+    world_run_for(60000);
+    expect_text(report_of(B, "state"), "up");
+    net_heal_all();
+    expect_soon(retained(B, "t"), "closed");
+    world_run_for(30000);
+    expect_text(retained(HUB, "t"), "closed");
+}
+
 SCENARIOS_MAIN
