@@ -553,6 +553,59 @@ SCENARIO(a_backup_repeats_no_message_in_flight)
     expect_each_job_once();
 }
 
+/* A's backup has a message in flight, which the member then finishes.  B restarts and so forgets
+ * the replica of the session: only the progress of the share still knows of the acknowledgement. */
+static struct actor *
+finish_job_after_backup(void)
+{
+    start_cluster(2);
+    struct actor *member = joins(A, 3600, 2, false);
+    publish_jobs(connects(B, "client=source"), 1, 2500);
+    disk_back_up(A);
+    acknowledges(member, true);
+    world_run_for(4000);
+    stop_broker(A);
+    stop_broker(B);
+    start_broker(B);
+    world_run_for(15000);
+    disk_restore(A, A);
+    start_broker(A);
+    return member;
+}
+
+/* The session from the backup would resend the message, although the share has finished it. */
+SCENARIO(a_backup_resends_nothing_that_the_share_has_finished)
+{
+    reconnects(finish_job_after_backup(), A, "present=1");
+    expect_each_job_once();
+}
+
+/* The same would happen at another broker, to which A hands that session over. */
+SCENARIO(a_backup_hands_over_nothing_that_the_share_has_finished)
+{
+    struct actor *member = finish_job_after_backup();
+    await_cluster();
+    reconnects(member, B, "present=1");
+    expect_each_job_once();
+}
+
+/* A message would be lost if the broker gave up a flight that no member has acknowledged. */
+SCENARIO(a_backup_resends_what_the_share_has_not_finished)
+{
+    start_cluster(2);
+    struct actor *member = joins(A, 3600, 2, false);
+    publish_jobs(connects(B, "client=source"), 1, 2500);
+    uint16_t id = receives(member, "PUBLISH payload=0 dup=0");
+    disk_back_up(A);
+    stop_broker(A);
+    stop_broker(B);
+    start_broker(B);
+    disk_restore(A, A);
+    start_broker(A);
+    reconnects(member, A, "present=1");
+    accepts(member, "payload=0 dup=1 id=%u", id);
+}
+
 static void
 move_member_after_retention_at(uint32_t broker)
 {

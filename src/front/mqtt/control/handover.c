@@ -21,6 +21,7 @@
 #include "front/mqtt/control/takeover.h"
 #include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/owed.h"
+#include "front/mqtt/share/share.h"
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
 #include "front/mqtt/wills/wills.h"
@@ -205,6 +206,8 @@ mqtt_server_hand_over(struct mqtt_server *mqtt, const struct handover_request *d
     if (mqtt_is_restored(s) && !server_has_caught_up(mqtt->server))
         return ERR_MORE;
     if (s->will && s->will->is_restored && mqtt->wills->is_unverified)
+        return ERR_MORE;
+    if (!d->is_clean && mqtt_shares_await_progress(s))
         return ERR_MORE;
     if (!s->conn)
         mqtt_session_review(s);

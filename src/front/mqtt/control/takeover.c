@@ -16,6 +16,7 @@
 #include "front/mqtt/control/other_owners.h"
 #include "front/mqtt/control/restart.h"
 #include "front/mqtt/control/rival.h"
+#include "front/mqtt/share/share.h"
 #include "front/mqtt/wills/wills.h"
 
 #include <inttypes.h>
@@ -246,6 +247,10 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
         return ERR_BUSY;
     }
     struct mqtt_session *own = mqtt_session_find(mqtt, k->client);
+    if (own && !k->clean && mqtt_shares_await_progress(own)) {
+        retry_soon(mqtt, a);
+        return ERR_BUSY;
+    }
     if (own)
         mqtt_session_review(own);
     /* The client has left its old connection here, and has ended the session elsewhere. */

@@ -27,7 +27,8 @@
  *   DENIED  another broker has, or had when it died, a session that this user may neither resume
  *           nor replace; the function logs the denial, at a limited rate
  *
- * After a start, a CONNECT without Clean Start first waits until the broker has caught up.
+ * After a start, a CONNECT without Clean Start first waits until the broker has caught up, and for
+ * the progress of the shares whose messages its session has in flight (share/custody.h).
  * The wait for the other brokers lasts at most 3.5 s, plus the time to read the records
  * (server_take()).  Back-pressure on the publishing of wills can prolong BUSY.  The caller refuses
  * the connection with MQTT_SERVER_BUSY after STALE, and with MQTT_NOT_AUTHORIZED after DENIED.

@@ -183,9 +183,8 @@ activate_free_slots(struct mqtt_share *s)
     share_on_returned(s, free);
 }
 
-/* Is a peer linked that should answer, but has never sent this process a status of the share? */
-static bool
-has_unheard_peer(const struct mqtt_share *s)
+bool
+claims_has_unheard_peer(const struct mqtt_share *s)
 {
     for (uint32_t i = 0; i < peers_of(s)->count; i++) {
         struct share_peer p = peers_of(s)->at[i];
@@ -205,7 +204,7 @@ claims_update(struct mqtt_share *s)
     uint32_t       members  = count_members(s);
     uint32_t       sessions = s->is_work ? 0 : s->count;
     uint64_t       slots    = choose_slots(s, members);
-    uint64_t       kept     = has_unheard_peer(s) ? 0 : slots;
+    uint64_t       kept     = claims_has_unheard_peer(s) ? 0 : slots;
     c->link_ups             = peers_of(s)->link_ups;
     if (c->active & ~kept) {
         share_update_progress(s);
@@ -383,6 +382,7 @@ claims_learn(struct mqtt_share *s, const struct share_life *life,
     case SHARE_LIFE_MERGE:
         break;
     }
+    custody_on_peer_progress(s, progress);
     bool has_changed = share_progress_merge(&s->progress, progress, &returned);
     share_on_returned(s, returned);
     return has_changed;

@@ -108,6 +108,8 @@ void claims_flush(struct mqtt_share *s);
 /* Returns a bit, by the index in struct share_peers, for each peer that can answer and has not
  * answered this broker's last status. */
 uint64_t claims_unanswered(const struct mqtt_share *s);
+/* Is a peer linked that should answer, but has never sent this process a status of the share? */
+bool claims_has_unheard_peer(const struct mqtt_share *s);
 /* Does a present peer have a session that is a member of the share? */
 bool claims_has_remote_sessions(const struct mqtt_share *s);
 /* Tells each peer that is not among the bits `except` that this broker stops and has handed over

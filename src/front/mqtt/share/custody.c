@@ -1,6 +1,7 @@
 #include "front/mqtt/share/custody.h"
 
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share_private.h"
 
 /* ---- changes of one message ---- */
@@ -133,6 +134,45 @@ custody_give_up(struct mqtt_share *s, uint64_t client)
         if (m->client == client && is_bound_to_session(m))
             share_finish(s, m->mark);
     }
+}
+
+/* ---- the progress of the peers ---- */
+
+/* Only a message that is listed as held counts.  A progress also calls all messages from before its
+ * life DONE, and a flight from an earlier life may be all that is left of such a message. */
+void
+custody_on_peer_progress(struct mqtt_share *s, const struct share_progress *theirs)
+{
+    LIST_EACH(at, &s->progress.listed)
+    {
+        const struct share_message *m = LIST_OF(at, struct share_message, link);
+        if (!share_progress_is_held(m->state) ||
+            share_progress_state_of(theirs, m->mark) != PROGRESS_DONE)
+            continue;
+        struct mqtt_session *member = mqtt_session_find_by_hash(server_mqtt(s->server), m->client);
+        struct flight       *f      = member ? flight_find(&member->flights, m->packet_id) : NULL;
+        if (!is_flight_of(f, m) || member->conn)
+            continue;
+        flight_give_up(&member->flights, f);
+        mqtt_save_later(member);
+    }
+}
+
+bool
+mqtt_shares_await_progress(const struct mqtt_session *member)
+{
+    struct mqtt_server *mqtt = server_mqtt(member->server);
+    if (member->conn || !server_has_others(member->server))
+        return false;
+    FLIGHTS_EACH (f, &member->flights) {
+        const struct mqtt_share *s = f->has_pubrec ? NULL : share_find_by_number(mqtt, f->share);
+        if (!s || !find_held(s, member, f))
+            continue;
+        share_peers_refresh(mqtt);
+        if (claims_has_unheard_peer(s))
+            return true;
+    }
+    return false;
 }
 
 /* ---- the review ---- */

@@ -18,7 +18,11 @@
  *                                     the client may still resume with a replica of its session
  *
  * A flight may be missing only because the client has acknowledged it at another broker.  So before
- * a broker returns a message whose flight it misses, it asks its peers for their progress. */
+ * a broker returns a message whose flight it misses, it asks its peers for their progress.
+ *
+ * A flight may also outlive its message, in a session from a backup or in a lent copy.  A peer's
+ * progress that calls a held message finished therefore ends its flight, too.  And a session with
+ * flights is neither resumed nor handed over until the linked peers have sent their progress. */
 #ifndef FRONT_MQTT_SHARE_CUSTODY_H
 #define FRONT_MQTT_SHARE_CUSTODY_H
 
@@ -42,6 +46,9 @@ void custody_on_connect(struct mqtt_share *s, struct mqtt_session *member);
 void custody_on_disconnect(struct mqtt_share *s, struct mqtt_session *member);
 /* Gives up the QoS 2 messages of a client whose stored session has ended (stored.h). */
 void custody_give_up(struct mqtt_share *s, uint64_t client);
+/* Gives up the flights of disconnected members whose messages are finished in `theirs`.  Call it
+ * before that progress, which must be of the share's life, is merged. */
+void custody_on_peer_progress(struct mqtt_share *s, const struct share_progress *theirs);
 /* Gives the restored flights their marks, which the rows of sessions do not contain. */
 void custody_restore(struct mqtt_share *s);
 /* Parks or returns all messages that this broker holds, because it is stopping. */

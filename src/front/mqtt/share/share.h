@@ -108,6 +108,10 @@ MUST_USE enum err mqtt_share_join(struct conn *c, struct mqtt_session *member, s
 void mqtt_share_quit(struct mqtt_session *member, struct str name);
 /* Does a work group supply the messages of the member's share `name`?  The share must exist. */
 bool mqtt_share_is_work(const struct mqtt_session *member, struct str name);
+/* Returns true if the session must not be resumed or handed over yet, because a linked peer may
+ * know that one of its messages in flight is finished (custody.h).  That lasts until the peer has
+ * sent its first status of the share, or is no longer present (peers.h). */
+bool mqtt_shares_await_progress(const struct mqtt_session *member);
 /* Call this when the session's client has connected, before its flights are sent again;
  * member->conn must be set already.  The function finds the flights of shares among those that have
  * come from another broker.  The caller uses mqtt_shares_deliver() once the client can take
