@@ -5,11 +5,12 @@
 #include "core/topics/deletions.h"
 #include "core/types/types_retained.h"
 
+/* Asking past_is_behind() would be too late for a broker that has yet to hear of its first peer. */
 static bool
 keeps_copies(const struct broker *b)
 {
-    return past_is_behind(b) && (roster_count(&b->roster) > 1 ||
-                                 mono_since(b->now, b->ready.start) < OVERRULED_ALONE_MS);
+    return !b->past.has_caught_up && (roster_count(&b->roster) > 1 ||
+                                      mono_since(b->now, b->ready.start) < OVERRULED_ALONE_MS);
 }
 
 static void

@@ -4,7 +4,8 @@
  * week's "open".  That happens if it knew of no peer, or if its wall clock was too low as well.
  * When the brokers meet, "open" becomes the retained message, and `keep = 1` erases "closed".
  *
- * So while it is behind, the broker keeps a copy of its own newest retained message of each topic.
+ * So until it has caught up with a peer, the broker keeps a copy of its own newest retained message
+ * of each topic.  It does so even if its log names no peer, since one may have joined meanwhile.
  * The copy is *overruled* when a message arrives that wins against it, and that is older than this
  * process.  When the past has arrived, the broker publishes each overruled message again, once.  A
  * peer's message that is younger than this process ends the matter: both sides have set the topic

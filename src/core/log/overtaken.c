@@ -47,6 +47,17 @@ overtaken_on_sealed(struct overtaken *o, struct journal *j, const struct batch *
     }
 }
 
+/* A stream of which only gaps are here may have no origin. */
+static bool
+follows_newer_message(const struct journal *j, const struct stream *s, const struct batch *batch)
+{
+    const struct stream *other;
+    for (uint32_t at = 0; s->origin.n > 0 && (other = pool_next(&j->streams, &at));)
+        if (other->held_stamp > batch->lamport_first && str_eq(other->origin, s->origin))
+            return true;
+    return false;
+}
+
 /* Only the first batch of a stream has the origin and all deps. */
 bool
 overtaken_on_arrival(struct journal *j, const struct batch *batch, uint64_t head)
@@ -56,8 +67,9 @@ overtaken_on_arrival(struct journal *j, const struct batch *batch, uint64_t head
         if (earlier && str_eq(earlier->origin, batch->origin))
             earlier->has_successor = true;
     }
-    return journal_find(j, batch->stream)->has_successor &&
-           head < batch->first + OVERTAKEN_MESSAGES_MAX;
+    const struct stream *s = journal_find(j, batch->stream);
+    return head < batch->first + OVERTAKEN_MESSAGES_MAX &&
+           (s->has_successor || (s->revival > 0 && follows_newer_message(j, s, batch)));
 }
 
 bool

@@ -6,7 +6,8 @@
  *
  * Each process of a broker has a stream of its own.  A batch is *overtaken* if its stream has a
  * successor in this log already, and is then stored as `late`, which HTTP and JSON readers see.  A
- * third broker finds the predecessors of a stream among the deps of its first batch.
+ * third broker finds the predecessors of a stream among the deps of its first batch.  A stream that
+ * was retired has missed that moment, or has lost its mark.  So after a revival, the stamps decide.
  *
  * MQTT subscribers, bridges and hooks cannot show the mark.  At the broker that crashed, they skip
  * a late message that is *superseded*: it has QoS 0, and the broker has published to its topic

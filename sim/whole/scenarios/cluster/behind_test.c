@@ -442,6 +442,24 @@ SCENARIO(an_overruled_state_is_published_again)
     expect_text(payloads(gate), "closed closed");
 }
 
+/* B has run alone so far, and A has joined it while it was down. */
+SCENARIO(a_state_wins_against_that_of_a_broker_that_has_joined_unnoticed)
+{
+    open_cluster(2, false);
+    machine_set_option(B, "join", NULL);
+    machine_set_sections(ALL_BROKERS, "[topic \"door\"]\nkeep = 1\n");
+    start_broker(B);
+    post(B, "note", "alone");
+    stop_broker(B);
+    net_isolate(1 << B);
+    start_broker(A);
+    retain(A, "door", "open");
+    world_run_for(2000);
+    start_broker(B);
+    retain(B, "door", "closed");
+    expect_closed_door();
+}
+
 /* A broker with a stale clock would undo a state that was set after its own. */
 SCENARIO(a_younger_state_is_not_overruled)
 {
@@ -896,6 +914,30 @@ SCENARIO(a_third_broker_marks_the_message_too)
     start_broker(C);
     expect_within(PATIENCE_MS, is_text(stored(C, "t"), "off"));
     meet();
+    expect_text(kinds_of_commands(C), "off:message on:late");
+}
+
+/* B returns after a week with the time of its shutdown, so it still has "on".  The others have
+ * retired that stream meanwhile. */
+SCENARIO(a_message_of_a_retired_stream_is_late_too)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(3);
+    post(A, "noise", "n");
+    world_run_for(2000);
+    stop_broker(C);
+    switch_across_a_crash();
+    stop_broker(B);
+    start_broker(C);
+    world_run_for(SETTLE_MS);
+    world_leap(8 * (uint64_t)DAY_MS);
+    world_run_for(SETTLE_MS);
+    post(A, "t", "off");
+    machine_step_clock(B, -8 * (int64_t)DAY_MS);
+    start_broker(B);
+    meet();
+    expect_text(kinds_of_commands(A), "off:message on:late");
     expect_text(kinds_of_commands(C), "off:message on:late");
 }
 
