@@ -1,5 +1,6 @@
 #include "bridge/retained.h"
 
+#include "core/types/vector.h"
 #include "front/past.h"
 #include "front/take.h"
 #include "bridge/bridge.h"
@@ -297,8 +298,8 @@ retained_on_connected(struct bridge *b, bool has_session)
 }
 
 /* The rival has brought in messages, too.  Only this broker's retained messages show which. */
-void
-retained_on_rival(struct bridge *b)
+static void
+repair_after_rival(struct bridge *b)
 {
     struct retained_sync *r = &b->retained;
     r->has_rival            = true;
@@ -308,6 +309,26 @@ retained_on_rival(struct bridge *b)
     r->awaits_peer = is_behind_peers(b);
     if (!r->awaits_peer)
         retained_request_resend(b);
+}
+
+void
+retained_on_rival(struct bridge *b)
+{
+    server_add_announced(b->server, &b->retained.announced);
+    repair_after_rival(b);
+}
+
+/* Returns true, once, when the announced messages have arrived. */
+static bool
+take_announced(struct bridge *b)
+{
+    struct vector *announced = &b->retained.announced;
+    bool           has_all   = announced->count > 0;
+    for (uint32_t i = 0; has_all && i < announced->count; i++)
+        has_all = server_has(b->server, announced->at[i]);
+    if (has_all)
+        vector_reset(announced);
+    return has_all;
 }
 
 /* ---- the table ---- */
@@ -331,8 +352,8 @@ retained_tick(struct bridge *b)
     struct mono           now = server_now(b->server);
     if (r->is_unsaved && mono_reached(now, r->save_at))
         retained_save_table(b);
-    if (r->awaits_peer && !is_behind_peers(b))
-        retained_on_rival(b);
+    if (take_announced(b) || (r->awaits_peer && !is_behind_peers(b)))
+        repair_after_rival(b);
     if (r->phase != RETAINED_SETTLED)
         return;
     if (r->table.rows.count > r->rows_max) {
@@ -352,6 +373,7 @@ retained_open(struct bridge *b)
     buf_init(&r->load.from, 0);
     buf_init(&r->copies.from, 0);
     buf_init(&r->owed, 0);
+    vector_init(&r->announced);
     crossings_read(&r->table, sections_get(b->server, SECTION_CROSSED, b->position.id));
     b->position.is_resend_due &= b->settings->resends_retained;
     skip_sent_rules(b);
@@ -369,4 +391,5 @@ retained_close(struct bridge *b)
     buf_fini(&r->copies.from);
     buf_fini(&r->owed);
     buf_fini(&r->contested);
+    vector_fini(&r->announced);
 }

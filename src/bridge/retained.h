@@ -59,6 +59,9 @@ struct retained_sync {
     bool        has_rival;   /* until the table is loaded again */
     bool        awaits_peer; /* the resend for a rival waits until the broker has caught up */
     struct mono contest_at;  /* the earliest time for the round that settles a contest */
+    /* A rival's records may arrive before its messages.  These are the heads that were announced
+     * then, until this broker has them. */
+    struct vector announced;
     /* A message up to this Lamport time may be a repeat, or have lost against one without a row. */
     uint64_t doubtful_stamp;
     size_t   rows_max; /* beyond this, the table is pruned and loaded again */

@@ -684,4 +684,31 @@ SCENARIO(a_change_of_a_retired_stream_is_copied_if_it_arrives_while_the_bridge_i
     expect_text(retained(HUB, "t"), "closed");
 }
 
+/* B runs the bridge during a cut, and brings in a state with a high Lamport time.  A then brings in
+ * a newer one.  When they meet, B's records reach A long before B's messages. */
+SCENARIO(the_hub_wins_against_a_state_that_a_rival_delivers_late)
+{
+    start_with_plain_hub(2, "out = t\nin = t");
+    net_isolate(1u << A);
+    for (int i = 0; i < 150; i++)
+        post(B, "other", text_of("%0200d", i));
+    world_run_for(30000);
+    retain(HUB, "t", "old");
+    expect_soon(retained(B, "t"), "old");
+    world_run_for(40000);
+    stop_broker(B);
+    net_heal_all();
+    net_isolate(1u << B);
+    world_run_for(40000);
+    retain(HUB, "t", "new");
+    expect_soon(retained(A, "t"), "new");
+    world_run_for(10000);
+    net_heal_all();
+    net_narrow(B, A, 5000);
+    start_broker(B);
+    world_run_for(60000);
+    expect_text(retained(A, "t"), "new");
+    expect_text(retained(HUB, "t"), "new");
+}
+
 SCENARIOS_MAIN
