@@ -509,6 +509,32 @@ SCENARIO(a_stale_session_that_wins_does_not_hide_a_reused_identifier)
     expect_text(stored(A, "t"), "x");
 }
 
+/* The meter has left a publish with the same identifier at B, which stores it late, and with a
+ * higher stamp.  The row would keep its digest instead of that of the session's own publish. */
+SCENARIO(a_late_publish_does_not_hide_an_unfinished_one_after_a_restart)
+{
+    start_cluster(2);
+    struct actor *meter = connects(B, "client=meter expiry=3600");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    advance_stamps(B);
+    sends(meter, "PUBLISH topic=u payload=z qos=2 id=7");
+    receives(meter, "PUBREC id=7");
+    sends(meter, "PUBREL id=7");
+    receives(meter, "PUBCOMP id=7");
+    closes(meter);
+    reconnects(meter, A, "present=1");
+    publish_without_answer(meter);
+    closes(meter);
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(stored(A, "u"), "z"));
+    stop_broker(B);
+    stop_broker(A);
+    start_broker(A);
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 /* The meter leaves a fork with a high stamp at B, and then an unfinished publish in a fork at A.
  * A hands its fork over to C before it has heard of the one at B. */
 static void

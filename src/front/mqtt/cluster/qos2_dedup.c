@@ -396,6 +396,13 @@ mark_unanswered(const struct mqtt_session *s, struct session_image *image, uint1
         *r = (struct image_receipt){.id = id, .is_unstored = !find_on_disk(s, id)};
 }
 
+/* A receipt has room for one digest, and describes the session's own connection. */
+static uint64_t
+own_digest(const struct stored_publish *p)
+{
+    return p->rival_digest != 0 ? p->rival_digest : p->digest;
+}
+
 void
 mqtt_dedup_list(const struct mqtt_session *s, struct session_image *image)
 {
@@ -404,7 +411,7 @@ mqtt_dedup_list(const struct mqtt_session *s, struct session_image *image)
     struct image_receipt      r    = {0};
     for (uint32_t i = 0; i < s->awaiting_pubrel_count; i++) {
         const struct stored_publish *p = find_stored(mqtt, s->hash, r.id = next_awaiting(s, r.id));
-        r.digest                       = p ? p->digest : 0;
+        r.digest                       = p ? own_digest(p) : 0;
         r.is_unstored                  = p && p->is_missing;
         IMAGE_ADD(image->receipts, r);
     }
