@@ -22,7 +22,7 @@ const post = (group, call, wait) => askJson(`groups/${inPath(group)}/${call}`, {
 
 /**
  * @param {string} group
- * @param {keyof DONE} verb
+ * @param {keyof typeof DONE} verb
  * @param {Job[]} jobs all dead, or a single one
  * @param {() => void} onSend is called once the user has agreed
  * @returns {Promise<Outcome | undefined>}

@@ -547,7 +547,16 @@ def test_commonjs_and_typescript(folder, broker):
         (folder / name).write_text(program)
     subprocess.run(["bash", "-c", ". tools/linters/common.sh && install_npm_packages"], cwd=ROOT, check=True)
     linters = f"{ROOT}/build/linters/node_modules"
-    options = ["--strict", "--module", "node16", "--skipLibCheck", "--typeRoots", f"{linters}/@types"]
+    options = [
+        "--strict",
+        "--module",
+        "node16",
+        "--skipLibCheck",
+        "--types",
+        "node",
+        "--typeRoots",
+        f"{linters}/@types",
+    ]
     subprocess.run([f"{linters}/.bin/tsc", *options, "main.mts", "main.cts"], cwd=folder, check=True)
     # This is what require() gets in Jest, and in Node.js before 20.19.
     loader = (folder / "main.cjs").read_text().replace("hearsay-client/", "./node_modules/hearsay-client/src/")
