@@ -10,7 +10,9 @@
 
 # With its built-in rules, make would spend three seconds on finding out that nothing has changed.
 MAKEFLAGS += --no-builtin-rules
-CC      ?= gcc
+ifeq ($(origin CC),default)
+CC      := $(or $(shell tools/compiler),cc)
+endif
 SAN     ?=
 TSAN    ?=
 COVER   ?=
@@ -19,17 +21,23 @@ BUILD   ?= build$(if $(TARGET),/$(TARGET))$(if $(SAN),/asan)$(if $(TSAN),/tsan)$
 include $(if $(TARGET),tools/target.mk) tools/libraries.mk
 WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototypes -Wcast-qual \
            -Wvla $(if $(WERROR),-Werror)
-# clang's -Wconversion objects to the idiom CHECK(!"why this cannot happen").
+# clang objects to idioms of this tree: CHECK(!"why this cannot happen"), a constant of an enum in a sum
+# of doubles, members that are left zero, and a long text in a table.
+CLANG_WARN = -Wno-string-conversion -Wno-enum-float-conversion -Wno-missing-field-initializers -Wno-string-concatenation
 ifneq ($(findstring clang,$(shell $(CC) --version 2>/dev/null)),)
-WARN    += -Wno-string-conversion
+WARN    += $(CLANG_WARN)
+else
+# The code relies on an initializer to clear a whole union, as clang does, and not only the member that it names.
+CLEARING = -fzero-init-padding-bits=unions
 endif
 CFLAGS  ?= -O2 -g
 # Sizes of files and times have 64 bits on 32-bit machines, too.  Their libraries may still have a
 # 32-bit time_t, so none may be passed to a library; make check-32 verifies that.
-LANGUAGE = -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64
+# Brokers on different processors compute the same sums, so no compiler may fuse a product with an addition.
+LANGUAGE = -std=c23 -ffp-contract=off -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64
 INCLUDES = -Isrc -I. -Iinclude -I$(BUILD)/gen $(LIBS_CFLAGS)
 # Objects do not name the checkout, so that ccache can share them between clones.
-ALLFLAGS = $(LANGUAGE) $(INCLUDES) $(WARN) -fdebug-prefix-map="$$PWD"=. $(CPPFLAGS) $(CFLAGS) \
+ALLFLAGS = $(LANGUAGE) $(CLEARING) $(INCLUDES) $(WARN) -fdebug-prefix-map="$$PWD"=. $(CPPFLAGS) $(CFLAGS) \
            -MMD -MP -fstack-protector-strong $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
 ifneq ($(SAN),)
 ALLFLAGS := $(filter-out -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -fsanitize=address,undefined \
@@ -165,8 +173,14 @@ $(BUILD)/gen/curl-%.stamp:
 	@mkdir -p $(@D)
 	rm -f $(@D)/curl-*.stamp && touch $@
 
+# An older compiler would fail with a message that does not say what to do.
+$(BUILD)/gen/compiler.stamp: tools/compiler
+	@tools/compiler '$(CC)' >/dev/null || \
+	    { echo 'Hearsay needs GCC 16 or clang 22, and "$(CC)" is neither: run tools/setup, or set CC' >&2; exit 1; }
+	@mkdir -p $(@D) && touch $@
+
 # Objects from an earlier Makefile may have had other flags, and so another off_t or time_t.
-$(BUILD)/%.o: %.c Makefile $(if $(TARGET),$(SYSROOT)/changed)
+$(BUILD)/%.o: %.c Makefile $(if $(TARGET),$(SYSROOT)/changed) | $(BUILD)/gen/compiler.stamp
 	@mkdir -p $(@D)
 	$(CC) $(ALLFLAGS) -c -o $@ $<
 

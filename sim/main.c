@@ -84,7 +84,7 @@ replay(void)
 
 /* ---- many ---- */
 
-static _Noreturn void
+[[noreturn]] static void
 work(uint64_t seed, int fd)
 {
     for (; seed < arg.first + arg.seeds; seed += arg.jobs) {
@@ -194,7 +194,7 @@ run_many(void)
 
 /* ---- arguments ---- */
 
-static _Noreturn void
+[[noreturn]] static void
 refuse(const char *name, const char *value, const char *what)
 {
     fprintf(stderr, "simulator: %s %s: %s\n", name, value, what);

@@ -5,7 +5,6 @@
 #ifndef SIM_OPTIONS_H
 #define SIM_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum fault {

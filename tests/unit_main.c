@@ -2,7 +2,6 @@
 #include "tests/long_test.h"
 #include "tests/unit.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,12 +2,13 @@
 # and char has no sign.  -Wconversion is an error here, so a 64-bit size that is cut down to 32 bits
 # fails.  No code is made, so the headers of this machine's libraries are enough.
 #
+# Debian has no GCC 16 for ARM, so the compiler is clang.
 # Without the compiler the check is skipped, unless MUST=1 is set.
-ARM_CC      ?= arm-linux-gnueabihf-gcc
+ARM_CC      ?= clang-22 --target=arm-linux-gnueabihf
 ARM          = $(BUILD)/arm32
 # OpenSSL keeps two of its headers in the folder of this machine's architecture.
-HOST_ARCH   := $(shell $(CC) -print-multiarch 2>/dev/null)
-ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) -Werror -fsyntax-only -DHAS_LIBNATS=$(NATS) \
+HOST_ARCH   := $(shell gcc -print-multiarch 2>/dev/null)
+ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) $(CLANG_WARN) -Werror -fsyntax-only -DHAS_LIBNATS=$(NATS) \
                $(LLHTTP_CFLAGS) -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
 ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
                $(wildcard bench/*/*.c examples/*.c tests/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)

@@ -7,11 +7,10 @@ endif
 CC         = $(SYSROOT)/tools/cc
 PKG_CONFIG = $(SYSROOT)/tools/pkg-config
 EMULATOR   = $(SYSROOT)/tools/run
-TRIPLET   := $(shell $(CC) -dumpmachine)
-AR         = $(TRIPLET)-ar
-LD         = $(TRIPLET)-ld
-NM         = $(TRIPLET)-nm
-OBJCOPY    = $(TRIPLET)-objcopy
+AR         = $(SYSROOT)/tools/ar
+LD         = $(SYSROOT)/tools/ld
+NM         = $(SYSROOT)/tools/nm
+OBJCOPY    = $(SYSROOT)/tools/objcopy
 CFLAGS    ?= -O2
 # Every sysroot has llhttp as a library.
 LLHTTP     =

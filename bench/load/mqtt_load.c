@@ -26,7 +26,6 @@
 #include <errno.h>
 #include <openssl/ssl.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,7 +92,7 @@ static bool             is_sending;
 static uint64_t         now_ns;
 static struct histogram delivery_times;
 
-static _Noreturn void
+[[noreturn]] static void
 fail(const char *problem)
 {
     fprintf(stderr, "mqtt_load: %s, after %llu of %llu deliveries\n", problem,

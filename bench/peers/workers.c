@@ -15,7 +15,6 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,8 +92,8 @@ flush(struct worker *w)
 static const char *
 next_line(struct worker *w)
 {
-    static _Thread_local char  *line;
-    static _Thread_local size_t room;
+    static thread_local char  *line;
+    static thread_local size_t room;
     if (getline(&line, &room, w->in) <= 0)
         load_die("the broker has closed the connection");
     return line;

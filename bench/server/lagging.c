@@ -50,7 +50,7 @@ static uint64_t    stream; /* of all messages: one broker, one lifetime */
 static uint64_t    bytes_read, messages_read, busy_answers;
 static char        in[CARRY_BYTES + IN_BYTES];
 
-static _Noreturn void
+[[noreturn]] static void
 give_up(const struct sub *s, const char *what)
 {
     fprintf(stderr, "lagging: face %c behind seq %llu: %s\n", (char)s->face,

@@ -45,7 +45,7 @@ cpu_seconds(void)
     return (double)t.tv_sec + (double)t.tv_nsec * 1e-9;
 }
 
-static _Noreturn void
+[[noreturn]] static void
 die(const char *what)
 {
     fprintf(stderr, "history: %s\n", what);

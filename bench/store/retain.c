@@ -38,7 +38,7 @@ now_ms(clockid_t which)
     return (double)at.tv_sec * 1e3 + (double)at.tv_nsec * 1e-6;
 }
 
-static _Noreturn void
+[[noreturn]] static void
 die(const char *what)
 {
     fprintf(stderr, "retain: %s\n", what);

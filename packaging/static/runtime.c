@@ -19,12 +19,12 @@
 #endif
 
 /* NOLINTBEGIN(bugprone-reserved-identifier, cert-dcl37-c, cert-dcl51-cpp): the linker's names */
-__typeof__(dlopen)                     __wrap_dlopen;
-__typeof__(dlsym)                      __wrap_dlsym;
-__typeof__(dlclose)                    __wrap_dlclose;
-__typeof__(getaddrinfo)                __wrap_getaddrinfo, __real_getaddrinfo;
-__typeof__(X509_get_default_cert_file) __wrap_X509_get_default_cert_file;
-__typeof__(X509_get_default_cert_dir)  __wrap_X509_get_default_cert_dir;
+typeof(dlopen)                     __wrap_dlopen;
+typeof(dlsym)                      __wrap_dlsym;
+typeof(dlclose)                    __wrap_dlclose;
+typeof(getaddrinfo)                __wrap_getaddrinfo, __real_getaddrinfo;
+typeof(X509_get_default_cert_file) __wrap_X509_get_default_cert_file;
+typeof(X509_get_default_cert_dir)  __wrap_X509_get_default_cert_dir;
 
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 

@@ -3,7 +3,7 @@
 STATIC_TARGETS = amd64 arm64 armhf
 STATIC_WRAPPED = dlopen dlsym dlclose getaddrinfo X509_get_default_cert_file X509_get_default_cert_dir
 STATIC_LIBS    = -lcurl -lnats_static -lprotobuf-c -lsodium $(LIBS) -lz -lzstd -latomic
-# gcc 12 cannot make a static program for armhf that loads at a random address.
+# Debian cannot make a static program for armhf that loads at a random address.
 STATIC_FLAGS   = $(if $(filter armhf,$(TARGET)),-static,-static-pie) -s -Wl,--gc-sections,-z,relro,-z,now \
                  $(STATIC_WRAPPED:%=-Wl,--wrap=%)
 

@@ -202,7 +202,7 @@ run_seeds(uint64_t first, uint64_t count)
 
 /* ---- arguments ---- */
 
-static _Noreturn void
+[[noreturn]] static void
 refuse(const char *name, struct str value, const char *why)
 {
     fprintf(stderr, "whole-simulator: %s %.*s: %s\n%s", name, STR_ARG(value), why, usage);

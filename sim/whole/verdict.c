@@ -22,7 +22,7 @@ static struct verdict *verdict; /* of this process, if it is a child */
 /* Only the build of `make cover` has this function, which writes the counts as exit() would. */
 void dump_coverage(void) __asm__("__gcov_dump") __attribute__((weak));
 
-static _Noreturn void
+[[noreturn]] static void
 end_run(void)
 {
     verdict->is_complete = true;

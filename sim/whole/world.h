@@ -15,7 +15,6 @@
 
 #include "base/str.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { WORLD_BROKERS_MAX = 6, WORLD_PORT = 3000 };

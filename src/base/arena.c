@@ -9,7 +9,7 @@ enum { CHUNK_BYTES = 16 << 10, KEEP_BYTES_MAX = 256 << 10 };
 struct arena_chunk {
     struct arena_chunk *next;
     size_t              used, cap;
-    _Alignas(max_align_t) uint8_t memory[];
+    alignas(max_align_t) uint8_t memory[];
 };
 
 void

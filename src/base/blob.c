@@ -15,7 +15,7 @@ struct blob {
     atomic_size_t refs;
     size_t        bytes;
     struct owned *owned;
-    _Alignas(max_align_t) uint8_t memory[];
+    alignas(max_align_t) uint8_t memory[];
 };
 
 static atomic_size_t bytes_used;

@@ -6,7 +6,6 @@
 #ifndef BASE_BLOB_H
 #define BASE_BLOB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Zeroed memory with one reference.  Aligned as malloc's. */

@@ -13,7 +13,7 @@ counts_what_is_in_use(void **state)
     size_t   before = blob_bytes_used();
     uint8_t *a      = blob_new(1000);
     void    *none   = blob_new(0);
-    assert_int_equal((uintptr_t)a % _Alignof(max_align_t), 0);
+    assert_int_equal((uintptr_t)a % alignof(max_align_t), 0);
     for (int i = 0; i < 1000; i++)
         assert_int_equal(a[i], 0);
     assert_int_equal(blob_bytes(a), 1000);

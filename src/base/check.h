@@ -6,6 +6,6 @@
 
 #define CHECK(cond) ((cond) ? (void)0 : check_failed(#cond, __FILE__, __LINE__))
 
-_Noreturn void check_failed(const char *cond, const char *file, int line);
+[[noreturn]] void check_failed(const char *cond, const char *file, int line);
 
 #endif

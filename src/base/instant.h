@@ -6,7 +6,6 @@
 #ifndef BASE_INSTANT_H
 #define BASE_INSTANT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct mono {

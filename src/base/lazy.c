@@ -1,6 +1,6 @@
 #include "base/lazy.h"
 
-_Alignas(max_align_t) const uint8_t lazy_zeros[LAZY_BYTES_MAX] = {0};
+alignas(max_align_t) const uint8_t lazy_zeros[LAZY_BYTES_MAX] = {0};
 
 void
 lazy_free(const void *part)

@@ -19,7 +19,6 @@
 
 #include "base/mem.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -34,7 +33,7 @@ enum { LAZY_BYTES_MAX = 256 }; /* a larger part does not compile */
 /* Frees the part, but nothing that it points to.  Afterwards, it reads as zeros again. */
 #define LAZY_FREE(part) (lazy_free(part), (void)((part) = LAZY_ZEROS))
 
-extern _Alignas(max_align_t) const uint8_t lazy_zeros[LAZY_BYTES_MAX];
+extern alignas(max_align_t) const uint8_t lazy_zeros[LAZY_BYTES_MAX];
 
 static inline bool
 lazy_is_allocated(const void *part)

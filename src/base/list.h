@@ -5,7 +5,6 @@
 #ifndef BASE_LIST_H
 #define BASE_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct list {

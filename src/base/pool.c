@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +22,7 @@ struct pool_item {
     uint32_t index;
     uint32_t generation; /* odd: in use */
     uint32_t next_free;  /* index + 1 */
-    _Alignas(max_align_t) uint8_t object[];
+    alignas(max_align_t) uint8_t object[];
 };
 
 static struct pool_item *

@@ -86,7 +86,7 @@ answers_at_its_limit(void **state)
     for (int i = 0; i < LIMIT; i++) {
         object[i] = pool_take(&p);
         assert_non_null(object[i]);
-        assert_int_equal((uintptr_t)object[i] % _Alignof(max_align_t), 0);
+        assert_int_equal((uintptr_t)object[i] % alignof(max_align_t), 0);
     }
     assert_null(pool_take(&p));
     assert_int_equal(p.used, LIMIT);

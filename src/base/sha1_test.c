@@ -22,7 +22,7 @@ static void
 digests_are_those_of_the_standard(void **state)
 {
     (void)state;
-    static const uint8_t a[64] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
+    static const uint8_t a[] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     assert_digest(STR("abc"), "a9993e364706816aba3e25717850c26c9cd0d89d");
     assert_digest(STR("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq"),
                   "84983e441c3bd26ebaae4aa1f95129e5e54670f1");

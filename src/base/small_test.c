@@ -175,7 +175,7 @@ arenas_give_memory_of_its_own(void **state)
         uint8_t *p[N];
         for (size_t i = 0; i < N; i++) {
             p[i] = arena_take(&a, size[i]);
-            assert_int_equal((uintptr_t)p[i] % _Alignof(max_align_t), 0);
+            assert_int_equal((uintptr_t)p[i] % alignof(max_align_t), 0);
             for (size_t k = 0; k < size[i]; k++)
                 if (p[i][k] != 0)
                     fail_msg("not zeroed");

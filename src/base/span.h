@@ -2,7 +2,6 @@
 #ifndef BASE_SPAN_H
 #define BASE_SPAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HOUR_MS INT64_C(3600000)

@@ -2,7 +2,6 @@
 #ifndef BASE_STR_H
 #define BASE_STR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

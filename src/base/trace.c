@@ -28,7 +28,7 @@ static atomic_bool shows_time, has_file;
 /* A reopened log file keeps this descriptor, because another thread may be about to use it. */
 static int file_fd = -1;
 
-static _Thread_local struct trace_about about;
+static thread_local struct trace_about about;
 
 struct trace_about
 trace_about(struct trace_about now)
@@ -103,8 +103,8 @@ trace_set_sink(trace_sink *s, void *ctx)
     sink_ctx = ctx;
 }
 
-static _Thread_local trace_sink *thread_listener;
-static _Thread_local void       *thread_listener_ctx;
+static thread_local trace_sink *thread_listener;
+static thread_local void       *thread_listener_ctx;
 
 void
 trace_listen(trace_sink *listener, void *ctx)

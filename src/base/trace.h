@@ -7,7 +7,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum trace_level { TRACE_ERROR, TRACE_WARN, TRACE_INFO, TRACE_DEBUG };

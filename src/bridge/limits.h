@@ -14,8 +14,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
-
 struct bridge;
 struct item;
 

@@ -6,8 +6,6 @@
 #ifndef CLI_BROKER_MANUAL_H
 #define CLI_BROKER_MANUAL_H
 
-#include <stdbool.h>
-
 /* Handles the arguments that ask for a page or for completion. argv[0] is the command's name,
  * and argv[1] selects the output: --help=man prints hearsay-broker(1), --help=conf prints
  * hearsay.conf(5), and --complete prints the candidates for the words that follow

@@ -9,8 +9,6 @@
 
 #include "hearsay.h"
 
-#include <stdbool.h>
-
 /* Returns true if the last call got "not_found", and the broker has no route with this path. */
 bool older_broker_lacks_path(struct hearsay *h, const char *path);
 

@@ -7,8 +7,6 @@
 #ifndef CLI_STOP_H
 #define CLI_STOP_H
 
-#include <stdbool.h>
-
 /* Installs the handlers for the three signals; call it before sending begins.  A signal that is
  * ignored, as under nohup, or that already has a handler, is left alone.  System calls are
  * restarted, because stdio drops its output if a write is interrupted.  So open the input before

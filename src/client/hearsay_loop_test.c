@@ -3,7 +3,6 @@
 #include "hearsay.h"
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>

@@ -7,8 +7,6 @@
 
 #include "hearsay.h"
 
-#include <stdbool.h>
-
 /* The name that a handle from local_open() sends in the Host header, and that hearsay_broker()
  * returns for that handle.  Every broker accepts this name, whatever its option allowed-hosts
  * says. */

@@ -6,8 +6,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#include <stdbool.h>
-
 /* Appended.  LIMIT, as buf_room(). */
 MUST_USE enum err base64_encode(struct buf *out, struct str bytes);
 /* Into `room`, which has text.n / 4 * 3 bytes.  Strict: padded, no blanks, unused bits zero;

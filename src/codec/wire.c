@@ -19,7 +19,7 @@ static const struct kind kinds[FRAME_KIND_END] = {
 };
 
 #define X(kind, number, name, put, get)                                                            \
-    _Static_assert(FRAME_##kind == (number), "wire.def and types_frame.h agree");
+    static_assert(FRAME_##kind == (number), "wire.def and types_frame.h agree");
 #include "codec/wire.def"
 #undef X
 
@@ -31,7 +31,7 @@ enum {
 #include "codec/wire.def"
 #undef X
 };
-_Static_assert(KIND_COUNT == FRAME_KIND_END - 1, "every kind has its row");
+static_assert(KIND_COUNT == FRAME_KIND_END - 1, "every kind has its row");
 
 void
 wire_scratch_init(struct wire_scratch *s)

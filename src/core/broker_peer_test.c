@@ -36,7 +36,8 @@ static void
 get_refuse(struct desk *d, uint32_t link, enum refuse_reason reason, const char *text)
 {
     get(d, link,
-        &(struct frame){.kind = FRAME_REFUSE, .refuse = {.reason = reason, .text = str_of(text)}});
+        &(struct frame){.kind   = FRAME_REFUSE,
+                        .refuse = {.reason = (uint8_t)reason, .text = str_of(text)}});
 }
 
 static bool

@@ -5,7 +5,6 @@
 #ifndef FRONT_CLUSTER_ID_H
 #define FRONT_CLUSTER_ID_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct server;

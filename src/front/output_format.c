@@ -61,8 +61,8 @@ static size_t
 draft_entry_bytes(const struct output_message *f, const struct entry *e)
 {
     size_t bytes = sizeof(struct draft_entry) + f->vector.count * sizeof(struct mark) + e->origin.n;
-    return (bytes + _Alignof(struct draft_entry) - 1) / _Alignof(struct draft_entry) *
-           _Alignof(struct draft_entry);
+    return (bytes + alignof(struct draft_entry) - 1) / alignof(struct draft_entry) *
+           alignof(struct draft_entry);
 }
 
 void

@@ -10,7 +10,7 @@ enum { ESCAPED_NAME_BYTES_MAX = 128 }; /* enough for each name with every letter
 /* The members that sockets had in version 0.1.0, which has always refused a wrong one. */
 #define FIRST_MEMBERS                                                                              \
     (BIT(PUBLISH_RETAIN) | BIT(PUBLISH_EXPIRE) | BIT(PUBLISH_AFTER) | BIT(PUBLISH_LAMPORT))
-_Static_assert(PUBLISH_MEMBER_COUNT <= 32, "struct publish_object has a bit for each member");
+static_assert(PUBLISH_MEMBER_COUNT <= 32, "struct publish_object has a bit for each member");
 
 /* Returns the member with this name, or PUBLISH_MEMBER_COUNT if there is none. */
 static enum publish_member
@@ -171,7 +171,7 @@ const char *
 publish_object_read(const struct publish_object *object, uint8_t *room, struct publish_options *o,
                     struct buf *headers)
 {
-    _Static_assert(PUBLISH_ACKS < PUBLISH_TIMEOUT, "read_member() needs acks before the timeout");
+    static_assert(PUBLISH_ACKS < PUBLISH_TIMEOUT, "read_member() needs acks before the timeout");
     uint32_t expire_s;
     for (uint32_t left = object->given; left != 0; left &= left - 1) {
         enum publish_member member = (enum publish_member)__builtin_ctz(left);

@@ -16,8 +16,6 @@
 #ifndef FRONT_STRANGER_H
 #define FRONT_STRANGER_H
 
-#include <stdbool.h>
-
 struct conn;
 
 /* Returns true if the connection has not logged in and may do nothing without a login.  That

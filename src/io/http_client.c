@@ -58,7 +58,7 @@ enum {
 };
 
 static struct {
-#define FUNCTION(name) __typeof__(&curl_##name) name; /* NOLINT(bugprone-macro-parentheses) */
+#define FUNCTION(name) typeof(&curl_##name) name; /* NOLINT(bugprone-macro-parentheses) */
 #include "io/libcurl.def"
 #undef FUNCTION
     bool is_loaded;
@@ -109,7 +109,7 @@ http_client_load(void)
         return missing;
     bool has_all = true;
 #define FUNCTION(name)                                                                             \
-    curl.name = (__typeof__(curl.name))dlsym(library, "curl_" #name);                              \
+    curl.name = (typeof(curl.name))dlsym(library, "curl_" #name);                                  \
     has_all &= curl.name != NULL;
 #include "io/libcurl.def"
 #undef FUNCTION

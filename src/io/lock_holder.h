@@ -8,7 +8,6 @@
 #define IO_LOCK_HOLDER_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

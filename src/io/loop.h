@@ -11,7 +11,6 @@
 #include "base/list.h"
 #include "io/turns.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct loop;

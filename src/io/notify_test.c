@@ -61,6 +61,7 @@ systemd_hears_how_it_fares(void **state)
     notify_supervisor(NOTICE_ALIVE);
     assert_string_equal(hear(f), "WATCHDOG=1");
     notify_supervisor(NOTICE_RELOADING);
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion)
     assert_int_equal(sscanf(hear(f), "RELOADING=1\nMONOTONIC_USEC=%llu", &at), 1);
     assert_true(at > 0);
     notify_supervisor(NOTICE_STOPPING);

@@ -21,7 +21,6 @@
 
 #include "io/turns.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <uv.h>

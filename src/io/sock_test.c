@@ -714,8 +714,10 @@ test_used_up_files_do_not_spin(void **state)
     loop_timer_set(lab.loop, &timer, mono_after(mono_now(), 350));
     int64_t used  = cpu_us();
     int     steps = 0;
-    for (; !over; steps++)
+    while (!over) {
         loop_step(lab.loop);
+        steps++;
+    }
     used = cpu_us() - used;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
 

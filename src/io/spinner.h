@@ -11,7 +11,6 @@
 #ifndef IO_SPINNER_H
 #define IO_SPINNER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SPINNER_SKIPS_MAX = 255 };

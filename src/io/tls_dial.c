@@ -17,7 +17,7 @@
 enum { TEXT_BYTES_MAX = 16 << 10 /* plaintext in one TLS record */ };
 
 struct openssl {
-#define FUNCTION(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
+#define FUNCTION(name) typeof(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
 #include "io/openssl.def"
 #undef FUNCTION
 };

@@ -17,8 +17,6 @@
 
 #include "base/durations.h"
 
-#include <stdbool.h>
-
 enum {
     TURN_LIMIT_US = 5000, /* the goal: no turn takes longer */
     TURN_LONG_US  = 2000, /* see turns_is_long() */

@@ -12,8 +12,6 @@
 #ifndef IO_UNIX_SOCKET_H
 #define IO_UNIX_SOCKET_H
 
-#include <stdbool.h>
-
 /* Listens at `path`, with the `backlog` of listen(2).  The socket file gets the permissions `mode`.
  * The function replaces a socket at which no process listens.  Any other file there causes
  * EADDRINUSE.  The caller removes the path when it stops listening. */

@@ -18,7 +18,7 @@ enum {
     BATCH_BYTES = 8 << 10,          /* a batch of this size is sent at once */
     TAG_BYTES   = 3,
 };
-_Static_assert((int)JS_STREAMS_MAX <= (int)NOTICE_LOGS_MAX, "a notice can name each log");
+static_assert((int)JS_STREAMS_MAX <= (int)NOTICE_LOGS_MAX, "a notice can name each log");
 
 struct announcing {
     struct buf            batch;

@@ -35,7 +35,7 @@ enum {
      * every byte escaped. */
     HEADER_BYTES = 50 << 10,
 };
-_Static_assert(SLOT_FEEDS + JS_STREAMS_MAX <= NATS_SLOTS_MAX, "each feed has a slot");
+static_assert(SLOT_FEEDS + JS_STREAMS_MAX <= NATS_SLOTS_MAX, "each feed has a slot");
 
 /* The texts with which fronts refuse the features that this engine lacks. */
 #define BUT " with engine = jetstream: "

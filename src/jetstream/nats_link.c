@@ -104,7 +104,7 @@ enum {
 
 /* Pointers to the functions of libnats, which nats_link_check() fills in. */
 static struct {
-#define FUNCTION(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
+#define FUNCTION(name) typeof(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
 #include "jetstream/libnats.def"
 #undef FUNCTION
 } libnats;

@@ -28,8 +28,7 @@ struct js_work {
 static const char too_many_brokers[] =
     "only the 32 brokers that have run longest serve work groups, hooks and shared subscriptions "
     "with engine = jetstream: use one of those";
-_Static_assert(PARTNERS_MAX == 32,
-               "the text names the limit, and a dispatcher has so many members");
+static_assert(PARTNERS_MAX == 32, "the text names the limit, and a dispatcher has so many members");
 
 /* ---- the end of the log ---- */
 

@@ -13,8 +13,6 @@
 #include "load/histogram.h"
 #include "load/load.h"
 
-#include <stdbool.h>
-
 enum { MARK_BYTES = 29, HELLO_BYTES = 4096, LOAD_TOPIC_BYTES = 256 };
 
 struct driver;

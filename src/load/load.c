@@ -19,8 +19,8 @@ load_die(const char *what)
     exit(1);
 }
 
-static _Noreturn void
-unreachable(const char *host, const char *port, const char *why)
+[[noreturn]] static void
+die_unreachable(const char *host, const char *port, const char *why)
 {
     fprintf(stderr, "%s: cannot connect to %s:%s: %s; is a broker running there?\n",
             program_invocation_short_name, host, port, why);
@@ -70,10 +70,10 @@ load_connect(const char *host, const char *port)
     int             one = 1;
     int             e   = getaddrinfo(host, port, &hints, &a);
     if (e != 0)
-        unreachable(host, port, gai_strerror(e));
+        die_unreachable(host, port, gai_strerror(e));
     int fd = connect_any(a);
     if (fd < 0)
-        unreachable(host, port, strerror(errno));
+        die_unreachable(host, port, strerror(errno));
     freeaddrinfo(a);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     if (fcntl(fd, F_SETFL, O_NONBLOCK) < 0)

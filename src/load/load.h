@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 /* Ends the program with one line. */
-_Noreturn void load_die(const char *what);
+[[noreturn]] void load_die(const char *what);
 
 /* Connected, non-blocking, without Nagle's delay. */
 int    load_connect(const char *host, const char *port);

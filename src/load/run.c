@@ -27,7 +27,7 @@ static struct conn *conns;
 static unsigned     conn_count, ready_count;
 static char         in[IN_BYTES];
 
-static _Noreturn void
+[[noreturn]] static void
 give_up(const struct conn *c, const char *what, const char *p, size_t n)
 {
     fprintf(stderr, "%s: %s connection %u: %s\n%.*s%s", program_invocation_short_name,

@@ -5,7 +5,7 @@
 #include "server/peers/refusals.h"
 #include "server/server_private.h"
 
-_Static_assert(2 * MEMBERS_MAX <= 64, "calm.unheard has two bits for each member");
+static_assert(2 * MEMBERS_MAX <= 64, "calm.unheard has two bits for each member");
 
 static bool
 is_in_reach(const struct cluster_member *m)

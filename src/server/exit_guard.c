@@ -26,7 +26,7 @@ static _Atomic uint32_t thread_count;
 static void
 on_disk_call(enum disk_call kind, bool begins)
 {
-    static _Thread_local _Atomic uint64_t *own_began_ms;
+    static thread_local _Atomic uint64_t *own_began_ms;
     if (!own_began_ms)
         own_began_ms = began_ms[thread_count++ % DISK_THREADS_MAX];
     if (!begins && kind == DISK_SYNC)

@@ -36,7 +36,7 @@ enum {
 };
 
 #define NEW_FORM (UINT64_C(1) << 63)
-_Static_assert(BATCH_MESSAGES_MAX <= UINT16_MAX, "an index fits");
+static_assert(BATCH_MESSAGES_MAX <= UINT16_MAX, "an index fits");
 
 struct key_in_flight {
     struct key key;

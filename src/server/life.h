@@ -17,8 +17,6 @@
 #ifndef SERVER_LIFE_H
 #define SERVER_LIFE_H
 
-#include <stdbool.h>
-
 enum life {
     LIFE_STARTING,
     LIFE_SERVING,

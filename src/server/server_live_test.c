@@ -43,7 +43,7 @@ enum {
 static const char connect_packet[]   = "\x10\x0c\0\4MQTT\4\2\0\0\0\0";
 static const char subscribe_packet[] = "\x82\x06\0\1\0\1t\0";
 static const char publish_head[]     = "\x30\x30\0\1t";
-_Static_assert(PACKET_BYTES == 2 + 0x30, "the length in publish_head");
+static_assert(PACKET_BYTES == 2 + 0x30, "the length in publish_head");
 
 static struct {
     char               folder[64], rules[PATH_BYTES], peers[PATH_BYTES], port[8];
@@ -180,7 +180,7 @@ hear(int fd, size_t bytes)
 static int
 client(void)
 {
-    struct sockaddr_in at  = local((uint16_t)atoi(lab.port));
+    struct sockaddr_in at  = local((uint16_t)strtol(lab.port, NULL, 10));
     int                fd  = socket(AF_INET, SOCK_STREAM, 0);
     int                now = 1, room = ROOM_BYTES;
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &room, sizeof room), 0);

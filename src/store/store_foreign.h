@@ -4,7 +4,6 @@
 #define STORE_STORE_FOREIGN_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
 
 struct own_file {
     sqlite3    *db;

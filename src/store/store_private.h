@@ -33,8 +33,8 @@ enum { ROW_IS_TEXT = 128 };
 enum { ROW_RULING_SHIFT = 16, ROW_RULING = 3 << ROW_RULING_SHIFT }; /* an enum ruling */
 enum { ROW_FINAL = ROW_EXPIRED | ROW_DELETED, ROW_SLACK_SHIFT = 8, ROW_SLACK_UNIT = 32 };
 enum { ROW_REASON_SHIFT = 2, ROW_REASON = ROW_REPLACED | ROW_FINAL | ROW_WAS_RETAINED };
-_Static_assert((MSG_REPLACED | MSG_FINAL | MSG_WAS_RETAINED) << ROW_REASON_SHIFT == ROW_REASON,
-               "the flags of a row follow from those of its message");
+static_assert((MSG_REPLACED | MSG_FINAL | MSG_WAS_RETAINED) << ROW_REASON_SHIFT == ROW_REASON,
+              "the flags of a row follow from those of its message");
 
 static inline enum ruling
 row_ruling(uint64_t flags)
@@ -63,8 +63,8 @@ enum {
     SEGMENT_DENSE    = 4,  /* of a topic that has one row of so many all rows are looked at */
     SEGMENT_BARE     = 1 << SEGMENT_BUCKETS, /* bit of buckets: some rows have no topic */
 };
-_Static_assert(SEGMENT_ROWS_MAX % 64 == 0, "a reader has words of 64 rows");
-_Static_assert(SEGMENT_BUCKETS == 16, "the ids of postings in files are made with it");
+static_assert(SEGMENT_ROWS_MAX % 64 == 0, "a reader has words of 64 rows");
+static_assert(SEGMENT_BUCKETS == 16, "the ids of postings in files are made with it");
 
 enum statement {
     SQL_BEGIN,
@@ -266,7 +266,7 @@ struct store {
 enum err sql_err(sqlite3 *db, int rc);
 /* Ends the process, because the kernel may have dropped the dirty pages and report success next
  * time.  `system` is the errno, or 0. */
-_Noreturn void sql_exit_after_failed_sync(int system);
+[[noreturn]] void sql_exit_after_failed_sync(int system);
 
 /* Traces what went wrong while `doing` it. */
 enum err sql_failed(sqlite3 *db, int rc, const char *doing);

@@ -19,7 +19,7 @@ static const char messages_text[] =
     "INSERT OR FAIL INTO messages(lsn, stream, seq, lamport, wall_ms, flags, topic, digest,"
     " headers, body) VALUES " ROW_AT("?1", 0) ROWS(1, 2, 3, 4, 5) ROWS(6, 7, 8, 9, 10)
         ROWS(11, 12, 13, 14, 15);
-_Static_assert(SQL_MESSAGES_ROWS == 16, "the statement has so many");
+static_assert(SQL_MESSAGES_ROWS == 16, "the statement has so many");
 
 #define TEXT_BYTES "ifnull(length(headers), 0) + ifnull(length(body), 0)"
 #define SLACK "min(" TEXT_BYTES " + 16, 4000) / 32"

@@ -44,10 +44,10 @@ struct story {
 };
 
 /* `where` is said when something is not as it must be. */
-extern char    story_where[256];
-_Noreturn void story_fail(const char *file, int line, const char *what);
+extern char       story_where[256];
+[[noreturn]] void story_fail(const char *file, int line, const char *what);
 /* Leaves both texts in files. */
-_Noreturn void story_differs(struct str heard, struct str told);
+[[noreturn]] void story_differs(struct str heard, struct str told);
 #define MUST(is) ((is) ? (void)0 : story_fail(__FILE__, __LINE__, #is))
 
 /* Nothing is open yet; dir is an empty folder and stays the caller's. */

@@ -8,7 +8,6 @@
 #ifndef TESTS_CRASH_VFS_LOG_H
 #define TESTS_CRASH_VFS_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,7 @@
 # An empty struct str may be NULL, and NULL + 0 is what clang calls a pointer overflow; what
 # really runs out of bounds is ASan's to find.
 T            ?= 60
-FUZZ_CC      ?= clang
+FUZZ_CC      ?= clang-22
 # Only the code that the targets link is instrumented, which is a third of the tree.
 FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config \
                 $(addprefix history/,decode series store influx)

@@ -108,7 +108,8 @@ def test_old_files_and_tests_need_no_types(tree):
 
 
 @pytest.mark.parametrize(
-    "script, programs", [("lint", "clang-tidy shellcheck pyflakes3 mypy node"), ("format", "clang-format black shfmt")]
+    "script, programs",
+    [("lint", "clang-tidy-22 shellcheck pyflakes3 mypy node"), ("format", "clang-format black shfmt")],
 )
 def test_a_missing_program_fails(tree, script, programs):
     """Broken when a check passes because its program is not installed."""

@@ -10,7 +10,6 @@
 #define _TIME_BITS 64
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

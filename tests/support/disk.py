@@ -13,7 +13,7 @@ import tempfile
 
 import pytest
 
-from support.cluster import BIN, EMULATED, SLOW, clean_env, wait_for
+from support.cluster import BIN, EMULATED, ROOT, SLOW, clean_env, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLONE_NEWNS = 0x00020000
@@ -117,9 +117,10 @@ def preload(folder, source):
     """The environment that a broker needs to start with that library, built here."""
     library = os.path.join(folder, source.replace(".c", ".so"))
     if not os.path.exists(library):
-        compiler = os.path.join(os.path.dirname(BIN), "cc") if EMULATED else "gcc"
+        native = subprocess.check_output([os.path.join(ROOT, "tools", "compiler")], text=True).strip()
+        compiler = os.path.join(os.path.dirname(BIN), "cc") if EMULATED else native
         subprocess.run(
-            [compiler, "-std=c11", "-D_GNU_SOURCE", "-O2", "-Wall", "-Werror", "-fPIC",
+            [compiler, "-std=c23", "-D_GNU_SOURCE", "-O2", "-Wall", "-Werror", "-fPIC",
              "-shared", "-o", library, os.path.join(HERE, source)], check=True)
     if EMULATED:
         return {"QEMU_SET_ENV": f"LD_PRELOAD={library}"}

@@ -35,7 +35,7 @@ int     fsync(int fd);
 int     fdatasync(int fd);
 
 /* The function that this library hides.  On 32-bit machines, syscall() takes no 64-bit offset. */
-#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 
 static int
 says(const char *word)

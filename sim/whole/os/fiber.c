@@ -8,7 +8,6 @@
 #include "base/mem.h"
 
 #include <setjmp.h>
-#include <stdbool.h>
 #include <sys/mman.h>
 #include <ucontext.h>
 

@@ -12,7 +12,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { FS_PATH_BYTES = 128, FS_NAMES_MAX = 64, FS_INDEX_REGIONS_MAX = 64, FS_INDEX_LOCKS = 8 };

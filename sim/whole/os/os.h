@@ -79,8 +79,8 @@ struct process *process_running(void);
 void process_wake_loop(struct process *p);
 
 /* The following functions are for the running process. */
-_Noreturn void process_exit(int status);
-void           process_pass(enum kill_point point);
+[[noreturn]] void process_exit(int status);
+void              process_pass(enum kill_point point);
 /* Brings blob_bytes and parcel_bytes up to date. */
 void process_count_memory(void);
 /* Returns the lowest free descriptor. */
@@ -116,7 +116,7 @@ void thread_wait(const void *address, uint64_t limit_us);
 /* Lets the time pass as processor time. */
 void thread_work(uint64_t us);
 /* On a machine with a slow processor, this sometimes works for a while. */
-void           thread_enter_kernel(void);
-_Noreturn void thread_finish(void);
+void              thread_enter_kernel(void);
+[[noreturn]] void thread_finish(void);
 
 #endif

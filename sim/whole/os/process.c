@@ -88,7 +88,7 @@ thread_start(struct process *p, void *(*run)(void *ctx), void *ctx)
     return t;
 }
 
-_Noreturn void
+[[noreturn]] void
 thread_finish(void)
 {
     if (!running->has_ended)
@@ -200,7 +200,7 @@ process_wake_loop(struct process *p)
     threads_wake(p, p);
 }
 
-_Noreturn void
+[[noreturn]] void
 process_exit(int status)
 {
     running->process->on_exit(running->process->machine, status);

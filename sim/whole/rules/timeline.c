@@ -544,7 +544,8 @@ follow_rumour(const struct timeline *t, uint32_t origin, int64_t made_at, int64_
             /* Within the step of the change, the broker may have started before the change. */
             bool starts_later = s->started >> broker & 1 && s > step_at(t, made_at);
             if (r.contact_ms[broker] > bound_ms + STEP_MS ||
-                ((heard & s->stopped & ~s->starting) != 0 && !(s->starting >> broker & 1)) ||
+                ((heard & s->stopped & ~(uint32_t)s->starting) != 0 &&
+                 !(s->starting >> broker & 1)) ||
                 (starts_later && catches_up(t, s, broker, sources)))
                 r.reached |= 1u << broker;
         }

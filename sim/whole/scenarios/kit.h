@@ -198,11 +198,11 @@ const char *cursor_header_of(struct request *r);
 
 /* ---- for the macros above ---- */
 
-void           kit_add(const char *file, const char *name, void (*run)(void));
-int            kit_main(const char *file);
-void           kit_set_line(const char *file, int line);
-_Noreturn void kit_fail(const char *format, ...) KIT_FORMAT(1);
-void           kit_expect_that(bool condition, const char *source);
+void              kit_add(const char *file, const char *name, void (*run)(void));
+int               kit_main(const char *file);
+void              kit_set_line(const char *file, int line);
+[[noreturn]] void kit_fail(const char *format, ...) KIT_FORMAT(1);
+void              kit_expect_that(bool condition, const char *source);
 void kit_expect_number(int64_t actual, int64_t expected, const char *source, const char *file,
                        int line);
 void kit_expect_text(const char *actual, const char *expected, const char *source, const char *file,

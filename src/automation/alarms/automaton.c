@@ -345,7 +345,7 @@ void
 automaton_write_hops(struct automaton *a, uint32_t hops)
 {
     const uint8_t end[] = {(uint8_t)('0' + hops), '\n'};
-    _Static_assert(AUTOMATON_HOPS_MAX + 1 <= 9, "the number has one digit");
+    static_assert(AUTOMATON_HOPS_MAX + 1 <= 9, "the number has one digit");
     CHECK(buf_add(&a->headers, STR(HOPS_HEADER)) == ERR_OK &&
           buf_add(&a->headers, (struct str){end, sizeof end}) == ERR_OK);
 }

@@ -369,7 +369,7 @@ read_original(const struct republish *r, const struct entry *e, struct rank *ran
     if (word[0] != r->id || word[3] > WATCHED_TEXT)
         return false;
     *rank  = (struct rank){word[1], word[2]};
-    *value = (struct watched){word[3], .bits = word[4]};
+    *value = (struct watched){(typeof(value->kind))word[3], .bits = word[4]};
     return true;
 }
 

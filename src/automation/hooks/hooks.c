@@ -27,8 +27,8 @@ enum {
     /* A coordinator that hands out messages sends a status each second. */
     STATUS_AGE_MS_MAX = 10000,
 };
-_Static_assert(2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD < GROUP_LEASES_MAX,
-               "hooks that are all down must leave some leases to clients");
+static_assert(2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD < GROUP_LEASES_MAX,
+              "hooks that are all down must leave some leases to clients");
 
 struct hooks {
     struct list        all;

@@ -2,8 +2,6 @@
 #ifndef CLI_ACCESS_KEY_H
 #define CLI_ACCESS_KEY_H
 
-#include <stdbool.h>
-
 enum { KEY_BYTES = 32, KEY_LINE_BYTES = 2 * KEY_BYTES + 2 };
 
 /* Writes a random key in hex, a newline and a zero byte.  On failure, it prints the reason. */

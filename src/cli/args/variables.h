@@ -11,8 +11,6 @@
 #ifndef CLI_ARGS_VARIABLES_H
 #define CLI_ARGS_VARIABLES_H
 
-#include <stdbool.h>
-
 /* Returns true if `command` reads a variable for `option`, such as "delay" of "publish". */
 bool variable_exists(const char *command, const char *option);
 /* Returns true if the variable of `option` is one of the basic variables, which are a fixed list

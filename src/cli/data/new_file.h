@@ -11,7 +11,6 @@
 #define CLI_DATA_NEW_FILE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct new_file {

@@ -95,7 +95,8 @@ void
 name_changes_note(struct history_input *in, struct spool_name *field, int64_t ms, double number)
 {
     const struct name_cell *cells = (const void *)in->name_cells.p;
-    for (const struct name_cell *c = cells; c < cells + in->name_cells.n / sizeof *c; c++) {
+    const size_t            count = in->name_cells.n / sizeof *cells;
+    for (const struct name_cell *c = cells; c < cells + count; c++) {
         struct name_trail *t   = find_trail(in, field, c);
         struct named_rows *own = t ? find_name(&in->name_changes, t, hash64(c->text)) : NULL;
         if (!own) {

@@ -13,7 +13,6 @@
 #ifndef CLI_DATA_REPEATS_H
 #define CLI_DATA_REPEATS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { REPEATS_COMPARED = 6 };

@@ -1,6 +1,5 @@
 #include "cli/print/colour.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -5,7 +5,6 @@
 #ifndef CLI_PRINT_PROGRESS_H
 #define CLI_PRINT_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct progress {

@@ -58,7 +58,7 @@ send_tail(int worker, struct buf *tail, bool has_lost_output)
     buf_reset(tail);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 run_relay(int read_end, int worker, bool carries_output)
 {
     struct buf tail = {0};

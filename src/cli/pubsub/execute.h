@@ -14,7 +14,6 @@
 
 #include "hearsay.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -9,8 +9,6 @@
 #include "base/buf.h"
 #include "hearsay.h"
 
-#include <stdbool.h>
-
 /* Receives each retained message, and returns false to stop reading.  `m` is valid only during
  * the call.  The handler must not use the handle `h` of retained_read(), which owns the page
  * that is being read. */

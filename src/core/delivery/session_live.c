@@ -15,7 +15,7 @@
 #include "core/types/types_retained.h"
 
 enum { RUNS_FIRST = 4, RUNS_KEPT = 64, PLACE_SHIFT = 10 };
-_Static_assert(BATCH_MESSAGES_MAX <= 1 << PLACE_SHIFT, "a place and a message make one number");
+static_assert(BATCH_MESSAGES_MAX <= 1 << PLACE_SHIFT, "a place and a message make one number");
 
 /* Messages first..first + count - 1 of the batch at a place. */
 struct run {

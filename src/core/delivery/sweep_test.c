@@ -171,7 +171,7 @@ one_read_does_for_all(void **state)
     open_crowd(c, 1, 64);
     write_log(c, 200, false);
     subscribe_all(c);
-    for (int turns = 0; !pull_all(c); turns++)
+    while (!pull_all(c))
         take_turn(c);
     assert_true(c->sweeps > 0 && c->reads < 2 * SESSIONS);
     end_crowd(c);

@@ -36,7 +36,8 @@ group(void)
 static void
 tell(struct buf *headers, struct buf *body)
 {
-    struct record r = {.body = buf_str(body), .lamport = ++lamport, .mark = {7, lamport}};
+    lamport++;
+    struct record r = {.body = buf_str(body), .lamport = lamport, .mark = {7, lamport}};
     assert_int_equal(record_of(buf_str(headers), &r.key), RECORD_PUT);
     groups_on_record(gs, &r, now);
     buf_fini(headers);

@@ -16,7 +16,8 @@ static void
 record(struct groups *gs, struct buf *headers, struct buf *body)
 {
     static uint64_t lamport;
-    struct record   r = {.mark = {7, ++lamport}, .lamport = lamport, .body = buf_str(body)};
+    lamport++;
+    struct record r = {.mark = {7, lamport}, .lamport = lamport, .body = buf_str(body)};
     assert_int_equal(record_of(buf_str(headers), &r.key), RECORD_PUT);
     groups_on_record(gs, &r, gs->now);
     buf_fini(headers);

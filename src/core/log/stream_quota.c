@@ -1,7 +1,7 @@
 #include "core/log/stream_quota.h"
 
-_Static_assert(STREAMS_MAX == 6144 && QUOTA_STREAMS == 1024 && QUOTA_RESERVE == 512,
-               "the texts name these numbers");
+static_assert(STREAMS_MAX == 6144 && QUOTA_STREAMS == 1024 && QUOTA_RESERVE == 512,
+              "the texts name these numbers");
 
 const char *
 stream_quota_problem(struct journal *j, struct str origin, bool has_peers)

@@ -54,7 +54,7 @@ struct vector {
 enum { MSG_DIGEST_ONLY = 1 }; /* the message was removed here: only its digest is left */
 
 struct msg {
-    _Alignas(uint64_t) struct str topic; /* in a batch, marks follow the array of messages */
+    alignas(uint64_t) struct str topic; /* in a batch, marks follow the array of messages */
     struct str headers; /* "name: value\n"...: "content-type", "content-encoding", "meta-*"; may be
                            empty */
     struct str     body;

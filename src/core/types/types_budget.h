@@ -11,10 +11,10 @@
 
 enum { BUDGET_BATCH_BYTES = 136, BUDGET_MSG_BYTES = 72, BUDGET_ENTRY_BYTES = 152 };
 
-_Static_assert(sizeof(struct batch) <= BUDGET_BATCH_BYTES &&
-                   sizeof(struct msg) <= BUDGET_MSG_BYTES &&
-                   sizeof(struct entry) <= BUDGET_ENTRY_BYTES,
-               "a struct has grown: raise its size in budgets");
+static_assert(sizeof(struct batch) <= BUDGET_BATCH_BYTES &&
+                  sizeof(struct msg) <= BUDGET_MSG_BYTES &&
+                  sizeof(struct entry) <= BUDGET_ENTRY_BYTES,
+              "a struct has grown: raise its size in budgets");
 
 /* `b` must be a blob. */
 static inline size_t

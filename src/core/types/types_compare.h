@@ -66,7 +66,7 @@ struct record_set {
     /* The range of keys that an answer covers, as in a span.  A question leaves `upto` empty,
      * because its last sum says where it ends. */
     struct str after, upto;
-    _Alignas(uint64_t) const struct record_sum *sum; /* in a copy, the arrays follow this struct */
+    alignas(uint64_t) const struct record_sum *sum; /* in a copy, the arrays follow this struct */
     const struct record_span *span; /* the intervals that differ; `row` has all rows in them */
     const struct record      *row;  /* sorted by key */
     /* Covers the messages that the rows reflect, and is sorted by stream.  An answer without spans

@@ -8,7 +8,6 @@
 #ifndef CORE_TYPES_TYPES_LARGE_H
 #define CORE_TYPES_TYPES_LARGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* From this size on, a body that has a buffer to itself stays there, although it shares a batch

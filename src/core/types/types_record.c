@@ -40,7 +40,7 @@ record_hash(const struct record *r)
                              r->mark.seq,    r->lamport, (uint64_t)r->wall.ms,
                              hash64(r->body)};
     uint8_t        bytes[sizeof part];
-    for (size_t i = 0; i < sizeof part; i++)
+    for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (uint8_t)(part[i / 8] >> (56 - i % 8 * 8));
     return hash64((struct str){bytes, sizeof bytes});
 }

@@ -17,7 +17,6 @@
 
 #include "core/types/types.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A client with this many flights receives no more messages until it acknowledges some. */

@@ -20,7 +20,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { WINDOW_MIN = 20 }; /* Mosquitto's default, for which many clients were written */

@@ -202,7 +202,7 @@ send_series(struct conn *c, struct series_request *r)
     }
     struct http_header headers[7] = {
         {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, chart_skipped(&r->chart))}}};
-    _Static_assert(sizeof headers / sizeof *headers <= HTTP_EXTRA_MAX, "a reply may have them all");
+    static_assert(sizeof headers / sizeof *headers <= HTTP_EXTRA_MAX, "a reply may have them all");
     uint32_t header_count = 1;
     if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
         headers[header_count++] = (struct http_header){STR("Hearsay-Cursor"), cursor};

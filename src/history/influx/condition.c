@@ -11,6 +11,8 @@
 #include "base/when.h"
 #include "history/influx/pattern.h"
 
+#include <stdckdint.h>
+
 enum { VERDICTS_MAX = 100000 }; /* further topics are judged each time */
 
 /* ---- names and patterns ---- */
@@ -54,18 +56,16 @@ static int64_t
 add_saturating(int64_t a, int64_t b)
 {
     int64_t sum;
-    return !__builtin_add_overflow(a, b, &sum) ? time_max(sum, -INT64_MAX)
-           : b > 0                             ? INT64_MAX
-                                               : -INT64_MAX;
+    return !ckd_add(&sum, a, b) ? time_max(sum, -INT64_MAX) : b > 0 ? INT64_MAX : -INT64_MAX;
 }
 
 static int64_t
 multiply_saturating(int64_t a, int64_t b)
 {
     int64_t product;
-    return !__builtin_mul_overflow(a, b, &product) ? time_max(product, -INT64_MAX)
-           : (a > 0) == (b > 0)                    ? INT64_MAX
-                                                   : -INT64_MAX;
+    return !ckd_mul(&product, a, b) ? time_max(product, -INT64_MAX)
+           : (a > 0) == (b > 0)     ? INT64_MAX
+                                    : -INT64_MAX;
 }
 
 /* A time without an offset belongs to the zone of tz(), or else to UTC. */

@@ -1,6 +1,7 @@
 #include "history/influx/value.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 struct influx_value
 value_cast(double number, enum influx_type type)
@@ -33,9 +34,9 @@ combine_integers(enum influx_operator op, int64_t a, int64_t b, int64_t *result)
         *result = b == 0 || b == -1 ? 0 : a % b;
         return true;
     }
-    return (op == OP_ADD && !__builtin_add_overflow(a, b, result)) ||
-           (op == OP_SUBTRACT && !__builtin_sub_overflow(a, b, result)) ||
-           (op == OP_MULTIPLY && !__builtin_mul_overflow(a, b, result));
+    return (op == OP_ADD && !ckd_add(result, a, b)) ||
+           (op == OP_SUBTRACT && !ckd_sub(result, a, b)) ||
+           (op == OP_MULTIPLY && !ckd_mul(result, a, b));
 }
 
 /* The numbers of MQTT topics are all floats, so whole ones count as integers. */

@@ -92,7 +92,7 @@ struct dictionary {
     size_t      count, mask;
     uint32_t    latest; /* the index that was returned last; most words repeat their predecessor */
 };
-_Static_assert(BLOCK_READINGS_MAX < UINT16_MAX, "a slot holds the index of any field");
+static_assert(BLOCK_READINGS_MAX < UINT16_MAX, "a slot holds the index of any field");
 
 /* One reading in the list of its field. */
 struct cell {

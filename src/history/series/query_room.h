@@ -7,7 +7,6 @@
 #define HISTORY_SERIES_QUERY_ROOM_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { QUERY_SEAT_BYTES = 512 << 10 };

@@ -98,7 +98,7 @@ probe_buffer(struct statistics *st, struct kept_topic *t, double day_samples, do
     buffer_read(st, t, (struct field_choice){0}, &list);
     samples_sort(&list);
     const struct sample *last = &list.at[list.count - 1];
-    for (int table = 0; table < ROW_TABLES; table++) {
+    for (enum row_table table = 0; table < ROW_TABLES; table++) {
         const double day_rows = fmin(day_samples, (double)DAY_MS / (double)row_ms(table));
         for (const struct reading *r = last->reading; r < last->reading + last->count; r++)
             if (reading_is_number(r))

@@ -2,8 +2,6 @@
 #ifndef STORE_STATISTICS_OUTLINE_H
 #define STORE_STATISTICS_OUTLINE_H
 
-#include <stdbool.h>
-
 enum { OUTLINE_BYTES = 80 };
 
 /* Writes a text such as "3 series from 2016-01-02 to 2026-01-02" for a statistics.db or a backup.

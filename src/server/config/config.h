@@ -9,7 +9,6 @@
 #include "server/config/config_topics.h"
 #include "server/config/config_users.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef char               *config_TEXT;

@@ -9,7 +9,7 @@
 
 enum { TICK_MS = 1000, TEXT_BYTES = 512 };
 
-_Static_assert((int)ADDRESS_TEXT_BYTES == (int)ENDPOINT_TEXT_BYTES, "an address fits");
+static_assert((int)ADDRESS_TEXT_BYTES == (int)ENDPOINT_TEXT_BYTES, "an address fits");
 
 void
 conn_address(struct conn *c, char text[ADDRESS_TEXT_BYTES])

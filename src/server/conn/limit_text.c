@@ -4,9 +4,9 @@
 
 #include "base/limits.h"
 
-_Static_assert(SUBSCRIPTIONS_PER_CONN == 64 && SESSIONS_MAX == 131072 &&
-                   SUBSCRIBED_FILTERS_MAX == 1048576 && AWAITS_MAX == 4096 && LINKS_MAX == 64,
-               "the texts name these numbers");
+static_assert(SUBSCRIPTIONS_PER_CONN == 64 && SESSIONS_MAX == 131072 &&
+                  SUBSCRIBED_FILTERS_MAX == 1048576 && AWAITS_MAX == 4096 && LINKS_MAX == 64,
+              "the texts name these numbers");
 
 const char *
 server_limit_text(const struct conn *c, enum server_limit limit)

@@ -13,7 +13,6 @@
 #ifndef SERVER_EMBEDDED_SYNC_WATCH_H
 #define SERVER_EMBEDDED_SYNC_WATCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SYNC_SLOW_MS = 1000 };

@@ -5,7 +5,6 @@
 #ifndef STORE_ERASE_AGENDA_H
 #define STORE_ERASE_AGENDA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Values in place of a time in milliseconds. */

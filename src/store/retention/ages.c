@@ -357,6 +357,7 @@ ages_read(struct ages *a, struct str text)
     memcpy(copy, text.p, text.n);
     copy[text.n]   = 0;
     const char *at = copy;
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the broker wrote the text
     if (sscanf(copy, "%" SCNd64 " %" SCNu64 " %d%n", &a->checkpoint.ms, &a->checkpoint_lsn, &synced,
                &used) == 3)
         at += used;

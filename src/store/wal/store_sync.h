@@ -18,7 +18,6 @@
 
 #include <pthread.h>
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct wal_sync {

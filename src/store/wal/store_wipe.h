@@ -7,7 +7,6 @@
 #ifndef STORE_WAL_STORE_WIPE_H
 #define STORE_WAL_STORE_WIPE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { WIPE_PAGE_BYTES = 4096 };

@@ -225,7 +225,7 @@ mqtt_session_report(struct mqtt_session *s, struct ownership_fact fact)
     case DO_RENEW_ID:
         s->id = mqtt_random(server_mqtt(s->server));
         mqtt_records_start_over(s);
-        /* fall through */
+        [[fallthrough]];
     case DO_REWRITE:
         mqtt_position_rewrite(s);
         mqtt_save_later(s);

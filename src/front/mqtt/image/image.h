@@ -158,7 +158,7 @@ struct session_image {
 /* These three work on the lists of an image.  IMAGE_EACH declares `item` as a pointer. */
 #define IMAGE_COUNT(type, list) ((list).n / sizeof(type))
 #define IMAGE_EACH(type, item, list)                                                               \
-    for (__typeof__(type) *item = (void *)(list).p; item && (uint8_t *)item < (list).p + (list).n; \
+    for (typeof(type) *item = (void *)(list).p; item && (uint8_t *)item < (list).p + (list).n;     \
          item++)
 #define IMAGE_ADD(list, item) image_add(&(list), &(item), sizeof(item))
 void image_add(struct buf *list, const void *item, size_t bytes);

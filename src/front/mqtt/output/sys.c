@@ -28,7 +28,7 @@ static const char *const load_name[SYS_LOADS] = {
 };
 static const int minutes[SYS_SPANS] = {1, 5, 15};
 
-_Static_assert(SYS_VALUE_COUNT + SYS_LOADS * SYS_SPANS <= SYS_TOPICS_MAX, "mqtt_sys.said has room");
+static_assert(SYS_VALUE_COUNT + SYS_LOADS * SYS_SPANS <= SYS_TOPICS_MAX, "mqtt_sys.said has room");
 
 static struct counter
 read_counter(struct mqtt_server *mqtt, uint32_t index)

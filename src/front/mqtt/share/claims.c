@@ -9,7 +9,7 @@
 #include "front/mqtt/share/share_private.h"
 #include "front/render.h"
 
-_Static_assert((int)PARTNERS_MAX <= (int)PROGRESS_SLOTS, "each broker with members gets a slot");
+static_assert((int)PARTNERS_MAX <= (int)PROGRESS_SLOTS, "each broker with members gets a slot");
 
 enum frame_type { TYPE_STATUS = 1, TYPE_GOODBYE };
 enum status_flag {

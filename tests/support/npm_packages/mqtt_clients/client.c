@@ -60,11 +60,12 @@ main(int argc, char **argv)
     MQTTClient_create(&client, argv[2], id, MQTTCLIENT_PERSISTENCE_NONE, NULL);
     MQTTClient_setCallbacks(client, NULL, NULL, print, NULL);
     connect_again(id, filter);
-    for (int i = 0; !filter && i < atoi(argv[7]); i++) {
+    for (int i = 0; !filter && i < (int)strtol(argv[7], NULL, 10); i++) {
         char body[16];
         int  bytes = snprintf(body, sizeof body, "%d", i), code;
-        while ((code = MQTTClient_publish(client, topic, bytes, body, atoi(argv[5]), atoi(argv[6]),
-                                          NULL)) != MQTTCLIENT_SUCCESS)
+        while (
+            (code = MQTTClient_publish(client, topic, bytes, body, (int)strtol(argv[5], NULL, 10),
+                                       (int)strtol(argv[6], NULL, 10), NULL)) != MQTTCLIENT_SUCCESS)
             if (code == MQTTCLIENT_MAX_MESSAGES_INFLIGHT)
                 usleep(1000);
             else
