@@ -87,4 +87,7 @@ uint64_t cli_now_ms(void);
 #undef COMMAND
 #undef GROUP
 
+/* Of libgen.h, which C23 cannot include beside the string.h of musl before 1.2.5. */
+char *dirname(char *path);
+
 #endif

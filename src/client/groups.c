@@ -96,7 +96,7 @@ handle_worker_name(struct hearsay *h)
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1);
     h->worker.pid = getpid();
-    snprintf(h->worker.name, sizeof h->worker.name, "%s:%ld", host, h->worker.pid);
+    snprintf(h->worker.name, sizeof h->worker.name, "%.100s:%ld", host, h->worker.pid);
     return h->worker.name;
 }
 

@@ -34,6 +34,7 @@ FORWARD(void *, __memmove_chk, (void *to, const void *from, size_t n, size_t roo
 FORWARD(void *, __memset_chk, (void *to, int byte, size_t n, size_t room), memset(to, byte, n))
 FORWARD(char *, __strcat_chk, (char *to, const char *from, size_t room), strcat(to, from))
 FORWARD(char *, __realpath_chk, (const char *path, char *to, size_t room), realpath(path, to))
+FORWARD(long, __read_chk, (int fd, void *to, size_t n, size_t room), read(fd, to, n))
 FORWARD(long, __fdelt_chk, (long fd), fd / 64)
 FORWARD(long, __isoc23_strtol, (const char *text, char **end, int base), strtol(text, end, base))
 FORWARD(int, __open64_2, (const char *path, int flags), open(path, flags))
