@@ -96,6 +96,22 @@ a_silent_carrier_is_replaced_soon(void **state)
     close_desk(&d);
 }
 
+/* The kernel takes bytes during a cut, too.  The carrier would stay for as long as they fit. */
+static void
+bytes_in_the_kernel_are_no_progress_of_a_carrier(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_with_carrier(&d);
+    uint32_t first = d.g.carrier, heard = (first + 2) % LINKS;
+    d.g.silent_members = ~(1u << d.g.link[heard].member);
+    turn_in(&d, SILENT_CARRIER_MS - 1);
+    gossip_on_sent(&d.g, first, 0);
+    turn_in(&d, 1);
+    assert_int_equal(d.g.carrier, heard);
+    close_desk(&d);
+}
+
 /* A healed cut would leave all peers dependent on a carrier, although the uplink is wide. */
 static void
 queues_for_silent_peers_show_no_narrow_uplink(void **state)
@@ -179,6 +195,7 @@ main(void)
         cmocka_unit_test(who_takes_nothing_does_not_carry),
         cmocka_unit_test(a_slow_carrier_stays_when_there_is_no_other),
         cmocka_unit_test(a_silent_carrier_is_replaced_soon),
+        cmocka_unit_test(bytes_in_the_kernel_are_no_progress_of_a_carrier),
         cmocka_unit_test(queues_for_silent_peers_show_no_narrow_uplink),
         cmocka_unit_test(who_does_not_know_parts_is_pushed_to),
         cmocka_unit_test(all_data_of_a_pull_is_progress),

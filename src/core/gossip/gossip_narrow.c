@@ -156,6 +156,12 @@ clear_carrier(struct gossip *g)
     g->own_news = true;
 }
 
+static bool
+is_backed_up(const struct gossip_link *l, struct mono now)
+{
+    return l->waits.ms != MONO_NEVER.ms && mono_since(now, l->waits) >= NARROW_MS;
+}
+
 /* Updates for each link the time since which its queue has never been empty.  Returns the number of
  * links for which that is at least NARROW_MS and own batches are queued.  The queue for a silent
  * peer does not count, because it shows a cut and not a narrow uplink. */
@@ -170,8 +176,7 @@ count_waiting(struct gossip *g, struct mono now)
         else if (l->was_empty || l->waits.ms == MONO_NEVER.ms)
             l->waits = now;
         l->was_empty = false;
-        n += supports_carrier(l) && l->own_pushed != l->own_left && l->waits.ms != MONO_NEVER.ms &&
-             mono_since(now, l->waits) >= NARROW_MS;
+        n += supports_carrier(l) && l->own_pushed != l->own_left && is_backed_up(l, now);
     }
     return n;
 }
@@ -215,7 +220,8 @@ narrow_turn(const struct intake *in)
     const struct stream *own     = journal_find(in->j, g->own);
     uint64_t             has     = own && l->up ? own->known[l->member] : 0;
     bool                 is_done = l->queued == 0 && (!own || has >= own->visible);
-    if (l->got_on || is_done || has != g->carrier_has)
+    /* The kernel takes a short queue even during a cut, so only a backlog that shrinks counts. */
+    if ((l->got_on && is_backed_up(l, in->now)) || is_done || has != g->carrier_has)
         g->carried = in->now;
     l->got_on      = false;
     g->carrier_has = has;
