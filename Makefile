@@ -63,7 +63,8 @@ PROGRAM_LDFLAGS = $(LDFLAGS) $(if $(SAN),-no-pie)
 TEST_LDFLAGS    = $(PROGRAM_LDFLAGS) $(if $(TARGET),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 
 # Not optimized, tests are compiled in a fifth of the time.
-$(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O% -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -include tests/unit_file.h
+$(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O% -D_FORTIFY_SOURCE=2,$(ALLFLAGS))
+$(BUILD)/%_test.o: UNIT_FLAGS = -include tests/unit_file.h -DUNIT_FILE='"$<"'
 
 # At -Og, gcc cannot inline the functions that xxhash.h marks always_inline.
 ifneq ($(filter -Og,$(CFLAGS)),)
@@ -182,7 +183,7 @@ $(BUILD)/gen/compiler.stamp: tools/compiler
 # Objects from an earlier Makefile may have had other flags, and so another off_t or time_t.
 $(BUILD)/%.o: %.c Makefile $(if $(TARGET),$(SYSROOT)/changed) | $(BUILD)/gen/compiler.stamp
 	@mkdir -p $(@D)
-	$(CC) $(ALLFLAGS) -c -o $@ $<
+	$(CC) $(ALLFLAGS) $(UNIT_FLAGS) -c -o $@ $<
 
 $(BUILD)/libsim.a: $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c sim/main.c,$(wildcard sim/*.c)) \
                      tests/scenario/story.c)

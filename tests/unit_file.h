@@ -1,8 +1,9 @@
 /* unit_file.h - makes a _test.c file a part of its folder's test program.
  *
- * The Makefile puts this header in front of each such file.  The file is written as a program of
- * its own, with a main() that hands its tests to cmocka.  This header registers that main() under
- * the file's name, and leads the call to cmocka through unit_main.c, which lists or selects tests.
+ * The Makefile puts this header in front of each such file, whose path is UNIT_FILE.  The file is
+ * written as a program of its own, with a main() that hands its tests to cmocka.  This header
+ * registers that main() under the file's name, and leads the call to cmocka through unit_main.c,
+ * which lists or selects tests.
  *
  * All files of a folder are linked together.  So a test's stand-in for a function of the product or
  * the C library also serves the other files, and has to act like the original until its own test
@@ -21,7 +22,7 @@ static int run_tests_of_file(void);
 __attribute__((constructor)) static void
 add_test_file(void)
 {
-    unit_add_file(__BASE_FILE__, run_tests_of_file);
+    unit_add_file(UNIT_FILE, run_tests_of_file);
 }
 
 #endif
