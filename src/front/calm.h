@@ -26,17 +26,18 @@ enum disturbance {
     CALM_NOT_SERVING = 1 << 4, /* one of them is stopping, or stores no messages */
     /* A device may report to a broker from which this one does not hear: this broker's disk does
      * not work, or a peer that may be running is silent or does not serve. */
-    CALM_UNHEARD     = 1 << 5,
-    CALM_CATCHING_UP = 1 << 6, /* this broker lacks messages from before its start */
-    CALM_STALLED     = 1 << 7, /* this broker has just stalled, and has peers */
+    CALM_UNHEARD       = 1 << 5,
+    CALM_CATCHING_UP   = 1 << 6, /* this broker lacks messages from before its start */
+    CALM_STALLED       = 1 << 7, /* this broker has just stalled, and has peers */
+    CALM_PEER_NO_STORE = 1 << 8, /* the disk of a linked peer is full, fails or hangs */
 
     /* These are events, which hold only at the moment at which they are noticed. */
-    CALM_REGROUPED     = 1 << 8,  /* a link has opened, or other processes are in reach */
-    CALM_HEALED        = 1 << 9,  /* that has happened during CALM_CUT */
-    CALM_NEWLY_UNHEARD = 1 << 10, /* CALM_UNHEARD has a further member or cause */
+    CALM_REGROUPED     = 1 << 9,  /* a link has opened, or other processes are in reach */
+    CALM_HEALED        = 1 << 10, /* that has happened during CALM_CUT */
+    CALM_NEWLY_UNHEARD = 1 << 11, /* CALM_UNHEARD has a further member or cause */
 };
 enum {
-    CALM_KINDS = 11,
+    CALM_KINDS = 12,
     /* Peers exchange news well within this time.  So a longer silence may be a partition, and a
      * peer that has been back for this long has announced its messages. */
     CALM_NEWS_MS = 3000,

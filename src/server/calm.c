@@ -19,6 +19,8 @@ find_disturbances(const struct cluster_member *m)
     unsigned kinds = is_in_reach(m) ? 0 : m->away ? CALM_STOPPED : CALM_CUT;
     if (m->illness != ILLNESS_NONE)
         kinds |= CALM_ILL;
+    if (m->illness == ILLNESS_NO_STORE && !m->self)
+        kinds |= CALM_PEER_NO_STORE;
     if (m->away || !cluster_member_is_serving(m))
         kinds |= CALM_NOT_SERVING;
     return kinds;

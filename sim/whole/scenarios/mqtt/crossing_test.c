@@ -110,6 +110,36 @@ SCENARIO(a_broker_that_lags_repeats_no_older_state)
     expect_text(payloads(board), "on off");
 }
 
+/* B repeats "online" while A is down.  Its disk is full, so no record tells A of that visit. */
+SCENARIO(a_subscriber_that_has_visited_a_full_disk_gets_the_true_state)
+{
+    start_cluster(2);
+    struct actor *lamp  = connects(A, "client=lamp clean");
+    struct actor *board = connects(A, "client=board expiry=3600");
+    subscribes(board, "filter=state/# qos=1");
+    acknowledges(board, true);
+    disconnects(board);
+    publishes(lamp, "topic=state/lamp payload=online qos=1 retain");
+    world_run_for(3000);
+    disk_set_full(B, true);
+    world_run_for(2000);
+    reconnects(board, A, "present=1");
+    publishes(lamp, "topic=state/lamp payload=asleep qos=1 retain");
+    world_run_for(2000);
+    machine_kill(A);
+    reconnects(board, B, "present=1");
+    expect_within(5000, is_text(payloads(board), "online asleep online"));
+    forgets_payloads(board);
+    start_broker(A);
+    world_run_for(4000);
+    stop_broker(B);
+    reconnects(board, A, "present=1");
+    disk_set_full(B, false);
+    start_broker(B);
+    heal_and_settle();
+    expect_text(payloads(board), "asleep");
+}
+
 /* Only the broker that has noticed the crossing knows which states are in doubt. */
 SCENARIO(a_subscriber_that_moves_on_after_the_cut_gets_all_states)
 {

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/types/session_copy.h"
 #include "core/types/vector.h"
+#include "front/calm.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/qos2_replica.h"
@@ -458,7 +459,11 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
         rebuild_from_records(c, client, own, taken);
     }
     image_fini(&image);
-    return !is_sure && mqtt_session_find(mqtt, client);
+    struct mqtt_session *fork = is_sure ? NULL : mqtt_session_find(mqtt, client);
+    /* A peer that cannot store writes no record of the client's visit (rival.h). */
+    if (fork && server_calm_ms(mqtt->server, CALM_PEER_NO_STORE) < SESSION_COPY_KEEP_MS)
+        mqtt_retained_repeat(fork, &(struct vector){0});
+    return fork != NULL;
 }
 
 void

@@ -3,7 +3,9 @@
  *
  * A rival's record also shows that the client has crossed a cut.  Suppose that it got the states 1
  * and 2 here, and then got 1 again on the other side, which lacked 2.  The copy here has nothing
- * new for it.  So the client gets the retained messages that lie after the rival's position.
+ * new for it.  So the client gets the retained messages that lie after the rival's position.  A
+ * rival whose disk takes nothing writes no record.  So beside such a peer, a client whose session
+ * is in doubt gets all of its retained messages (adopt.c).
  *
  * The rival may be this broker's own past.  A broker normally trusts the sessions on its disk more
  * than any copy of them.  After a restore from a backup, that would send clients all messages since
