@@ -231,6 +231,8 @@ const struct vector *server_visible_vector(const struct server *s);
 uint64_t             server_visible_stamp(const struct server *s);
 /* Returns the seq above which all messages of the stream were deferred.  Only for a cluster. */
 uint64_t server_last_urgent(const struct server *s, uint64_t stream);
+/* Has this process stored a gap or a mere digest in place of a message?  Only for a cluster. */
+bool server_has_stored_hole(const struct server *s);
 /* May subscribers have had this message before a crash?  See core/delivery/repeats.h. */
 bool server_may_repeat(const struct server *s, const struct entry *e);
 /* Returns an lsn after which the log has no such message, or 0 if it has none at all. */

@@ -124,7 +124,8 @@ bare_arrival(const struct intake *in, const struct arrival *it)
     const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, true, false};
     if (batch_is_whole(b))
         return b;
-    s->bare = batch_last(b);
+    s->bare                = batch_last(b);
+    in->j->has_stored_hole = true;
     backfill_add(in->g, (struct mark){s->id, b->first}, batch_last(b), too_large == 0);
     (void)repair_note_bare(in->g, &d, but, too_large, in->now);
     return b;

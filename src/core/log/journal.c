@@ -580,8 +580,10 @@ journal_show(struct journal *j, struct batch *b, bool late)
                                             batch_expired_at_floor(b, s->floor_expired)});
         j->floor_moves++;
     }
-    if (batch_is_gap(b))
-        s->gap = batch_last(b);
+    if (batch_is_gap(b)) {
+        s->gap             = batch_last(b);
+        j->has_stored_hole = true;
+    }
     s->visible            = batch_last(b);
     s->is_retired_on_disk = false;
     s->visible_chain      = b->chain;

@@ -207,13 +207,14 @@ struct journal {
     struct map    by_id;
     struct vector visible, durable; /* they list the same streams */
     uint64_t      durable_lsn, durable_stamp;
-    uint64_t      lsn;         /* last visible one */
-    uint64_t      stamp;       /* highest visible */
-    uint64_t      changes;     /* counts moves of both ends */
-    uint64_t      floor_moves; /* counts moves of floors, from 1 on */
-    struct wall   wall;        /* now */
-    struct wall   passed;      /* what it was at the start, and the time that passed since */
-    struct wall   start;       /* ... the wall clock at */
+    uint64_t      lsn;             /* last visible one */
+    uint64_t      stamp;           /* highest visible */
+    uint64_t      changes;         /* counts moves of both ends */
+    uint64_t      floor_moves;     /* counts moves of floors, from 1 on */
+    bool          has_stored_hole; /* this process has stored a gap, or only a digest */
+    struct wall   wall;            /* now */
+    struct wall   passed;          /* what it was at the start, and the time that passed since */
+    struct wall   start;           /* ... the wall clock at */
     struct mono   started;
     bool          has_time;   /* all these are set */
     uint64_t      retire_ms;  /* so long a stream is quiet before it retires; set by the broker */

@@ -163,6 +163,12 @@ server_last_urgent(const struct server *s, uint64_t stream)
     return found ? found->urgent : 0;
 }
 
+bool
+server_has_stored_hole(const struct server *s)
+{
+    return broker_journal(server_broker(s))->has_stored_hole;
+}
+
 /* Reads the vector before `lsn` from the disk, blocking.  That is possible only during the start,
  * before the read worker uses the store's reader. */
 static bool

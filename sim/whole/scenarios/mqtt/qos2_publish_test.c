@@ -61,6 +61,27 @@ SCENARIO(the_first_publish_of_a_session_is_stored_once)
     expect_text(stored(A, "t"), "x");
 }
 
+/* B gets a gap in place of the only copy, and would acknowledge the repeat without storing it. */
+SCENARIO(a_repeat_is_stored_if_the_first_publish_was_damaged)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "mqtt-acks", "2");
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    world_run_for(1000);
+    net_isolate(1 << A);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    receives_nothing(meter, 1000);
+    stop_broker(A);
+    disk_flip_bit_in(A, "t");
+    net_heal_all();
+    start_broker(A);
+    await_cluster();
+    world_run_for(3000);
+    repeats_publish(meter, B, "present=1");
+    expect_text(stored(B, "t"), "x");
+}
+
 /* While PUBREC waits for copies, the scan would move past a message that no row knows. */
 SCENARIO(a_publish_that_waits_for_copies_is_stored_once)
 {

@@ -246,13 +246,15 @@ request_owed_retained(struct mqtt_session *s, const struct found_record *record)
 }
 
 /* The messages of the image's receipts may have died with their broker, so the receipts count only
- * if this broker has those messages. */
+ * if this broker has those messages.  The vector does not prove that once the log has a hole, which
+ * may stand for a damaged one. */
 static void
 load_receipts(struct mqtt_session *s, const struct session_image *image, const struct taken *taken,
               bool is_sure)
 {
     struct mark after = taken->session->after;
-    if (after.stream == 0 || vector_has(server_visible_vector(s->server), after))
+    bool is_covered   = after.stream == 0 || vector_has(server_visible_vector(s->server), after);
+    if (is_covered && !server_has_stored_hole(s->server))
         mqtt_dedup_load_digests(s, image, image->stamp);
     else
         mqtt_dedup_load_missing(s, image);
