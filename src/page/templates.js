@@ -7,6 +7,7 @@
 //     {{ 'OFF' if value_json.rpm == 0 else 'ON' }}                 two states
 //     {{ {0: 'cold', 1: 'firing'}[value_json.mode] }}              a table
 //
+// A form may stand inside {% if 'a' in value_json %} … {% endif %}, which skips the messages that lack its field.
 // For any other template, it reports only the fields that the template reads.
 
 import {numberOf} from "./fields.js";
@@ -26,6 +27,9 @@ const QUOTED = String.raw`"[^"]*"|'[^']*'`;
 const STEP = String.raw`\.get\(\s*(${QUOTED})\s*(?:,[^()]*)?\)|\.(\w+)\b(?!\()|\[\s*(${QUOTED})\s*\]|\[(\d+)\]`;
 const STEPS = new RegExp(STEP, "g");
 const TOKENS = new RegExp(String.raw`\bvalue_json\b(?:${STEP})*|\bvalue\b|${QUOTED}`, "g");
+const GUARD = new RegExp(
+  String.raw`^\s*\{%-?\s*if\s+(${QUOTED})\s+in\s+value_json\s*-?%\}([^]*)\{%-?\s*endif\s*-?%\}\s*$`,
+);
 const IGNORED_FILTERS =
   /\|(?:float|int(?!\([^()]*(?:base|,))|round|default|is_defined|string|truncate|trim)\b(?:\([^()]*\))?/g;
 
@@ -46,6 +50,15 @@ function pathOf(reference) {
     index ? `[${index}]` : `.${(name ?? (got ?? quoted).slice(1, -1)).replace(/[.[\\]/g, "\\$&")}`,
   );
   return steps.join("").replace(/^\./, "");
+}
+
+/** Returns the template without its guard, if that asks for the key that the template reads. @param {string} template */
+function withoutGuard(template) {
+  const [, key, inside] = GUARD.exec(template) ?? [];
+  if (!key) return template;
+  const reference = inside.match(TOKENS)?.find(token => token.startsWith("value_json")) ?? "";
+  const firstStep = reference.match(STEPS)?.[0] ?? "";
+  return pathOf(firstStep) === pathOf(`[${key}]`) ? inside : template;
 }
 
 /** @param {string} template */
@@ -119,7 +132,7 @@ function recognize(shape, texts) {
  */
 export function readTemplate(template) {
   if (template.trim() === "") return [{field: ""}];
-  const {fields, texts, shape} = takeApart(template.slice(0, CHARACTERS_MAX));
+  const {fields, texts, shape} = takeApart(withoutGuard(template.slice(0, CHARACTERS_MAX)));
   const form = fields.length === 1 && template.length <= CHARACTERS_MAX ? recognize(shape, texts) : undefined;
   if (form) return [{...form, field: fields[0]}];
   const named = fields.filter(Boolean).slice(0, RAW_FIELDS_MAX);

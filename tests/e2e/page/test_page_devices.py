@@ -28,6 +28,7 @@ FORMS = {
     "Factor": ("sensor", "{{ (float(value) * 1.5) | round(1) }}", {}, 4, "6"),
     "Scale": ("sensor", "{{ value_json.raw / 10 + 2 }}", {"unit_of_measurement": "L"}, {"raw": 50}, "7 L"),
     "If": ("switch", "{%- if value_json.runs -%} ON {%- else -%} OFF {%- endif -%}", {}, {"runs": True}, "On"),
+    "Guard": ("sensor", "{% if 'g' in value_json %}{{ value_json.g / 2 }}{% endif %}", {}, {"g": 8}, "4"),
     "Inline": ("binary_sensor", "{{ 'OFF' if value_json.rpm == 0 else 'ON' }}", {}, {"rpm": 0}, "Off"),
     "Gate": (
         "binary_sensor",
