@@ -43,6 +43,7 @@ class Workers:
 
     def __init__(self, brokers, wanted, each=2):
         self.got, self.wanted, self.lock = [], set(wanted), threading.Lock()
+        self.taken = []  # in the order of handing out; a job's successor may overtake it in `got`
         self.threads = [threading.Thread(target=self.run, args=(b,)) for b in brokers * each]
         for thread in self.threads:
             thread.start()
@@ -52,6 +53,7 @@ class Workers:
         while self.wanted and time.monotonic() < end:
             try:
                 messages = take(broker, limit=5, wait=1)
+                self.taken.extend([m["body"] for m in messages])
                 if messages:
                     done(broker, *messages)
             except OSError:

@@ -417,4 +417,4 @@ def test_an_ordered_group_keeps_the_order_across_streams(cluster, way):
             w.send(b"".join(packet(0x30, text(topic.encode()) + body.encode()) for topic, body in jobs))
             workers.join()
     workers.join()
-    assert by_topic(body.split() for body in workers.got) == {str(door): steps for door in range(150)}
+    assert by_topic(body.split() for body in workers.taken) == {str(door): steps for door in range(150)}
