@@ -818,7 +818,7 @@ qos2_is_stored_twice_after_a_visit(void)
     struct connection *c = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000);
     struct message    *m = publish_by(c->client, MESSAGE_DATA, 2, T);
     m->attempts->answer  = ANSWER_NONE;
-    move_at(move_at(c, T + 5000), T + 10000);
+    move_at(move_at(c, T + 1500), T + 10000);
     send_to(m, A, T + 10100);
     store(m, A, T + 10101);
 }
