@@ -213,7 +213,7 @@ struct journal {
     uint64_t      floor_moves;     /* counts moves of floors, from 1 on */
     bool          has_stored_hole; /* this process has stored a gap, or only a digest */
     struct wall   wall;            /* now */
-    struct wall   passed;          /* what it was at the start, and the time that passed since */
+    struct wall   passed;          /* the wall clock at the start, plus the time since then */
     struct wall   start;           /* ... the wall clock at */
     struct mono   started;
     bool          has_time;   /* all these are set */
