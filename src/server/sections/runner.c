@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "core/log/batch.h"
+#include "front/calm.h"
 #include "front/partners.h"
 #include "front/take.h"
 #include "server/sections/announcements.h"
@@ -178,6 +179,16 @@ is_claimed_by_other(const struct runner *r)
     return false;
 }
 
+/* A process whose disk takes no writes runs the section without a record.  So an ill member stands
+ * for the record that it may have failed to write.  This broker's disk counts, too, since its last
+ * process had the same disk. */
+static bool
+may_have_run_elsewhere(const struct runner *r)
+{
+    return server_is_disturbed(r->server, CALM_ILL) ||
+           (server_has_others(r->server) && is_claimed_by_other(r));
+}
+
 bool
 runner_take_rival(struct runner *r)
 {
@@ -285,7 +296,7 @@ runners_elect(struct server *s)
             snprintf(r->origin, sizeof r->origin, "%.*s:%u", STR_ARG(m->host), m->addr.port);
         if (r->is_here != (m && m->self && may_run)) {
             r->is_here = !r->is_here;
-            r->has_rival |= r->is_here && server_has_others(s) && is_claimed_by_other(r);
+            r->has_rival |= r->is_here && may_have_run_elsewhere(r);
             r->on_change(r->ctx, r->is_here);
             fill_ballot(s, &ballot); /* the callback may have invalidated it */
         }

@@ -47,8 +47,8 @@ struct str runner_origin(const struct runner *r);
 /* Returns whether another reachable broker has announced the section. */
 bool runner_has_other_candidate(struct server *s, const char *kind, struct str name);
 
-/* Returns true, once, if another process may have run the section beside this one, or has ended
- * without handing it over.  Ask only while the section runs here. */
+/* Returns true, once, if another process may have run the section beside this one, or before it
+ * without a recorded handover.  Ask only while the section runs here. */
 bool runner_take_rival(struct runner *r);
 /* Returns true if another broker says that it runs the section, or is out of reach. */
 bool runner_may_have_rival(struct runner *r);

@@ -199,6 +199,27 @@ SCENARIO(a_hub_stores_a_message_once_that_has_bypassed_a_full_disk)
     expect_text(stored(HUB, "t"), "1");
 }
 
+/* The second process cannot record that it runs the bridge, so the disk shows an orderly stop. */
+SCENARIO(a_state_that_is_lost_on_a_full_disk_does_not_stay_at_the_hub)
+{
+    start_with_plain_hub(1, "out = t\nprotocol = 3.1.1");
+    retain(A, "t", "stored");
+    expect_soon(retained(HUB, "t"), "stored");
+    stop_broker(A);
+    disk_set_full(A, true);
+    start_broker(A);
+    world_run_for(5000);
+    hang_up(expect_http(200, A, "POST /topics/t?acks=0\nHearsay-Retain: 1", "lost"));
+    expect_soon(retained(HUB, "t"), "lost");
+    machine_kill(A);
+    start_broker(A);
+    world_run_for(5000);
+    disk_set_full(A, false);
+    world_run_for(30000);
+    expect_text(retained(A, "t"), "stored");
+    expect_text(retained(HUB, "t"), "stored");
+}
+
 SCENARIO(a_copy_does_not_replace_a_later_state_of_another_site)
 {
     start_with_plain_hub(1, "out = t\nclean-session = yes");
