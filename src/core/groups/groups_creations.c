@@ -39,6 +39,7 @@ enum { FACT_COUNT = sizeof(struct creation_facts) / sizeof(uint64_t) };
 struct creation {
     struct list           in;
     uint64_t              author, lamport; /* lamport 0: this broker has yet to store it */
+    struct mono           publish_at;      /* when to publish it, or again, while lamport is 0 */
     struct mark           mark;
     struct creation_facts facts;
     struct vector         start, seen;
@@ -349,7 +350,7 @@ groups_publish_creation(struct groups *gs, const struct group_definition *made, 
 
 /* ---- meeting another creation ---- */
 
-/* Adds a record that group_review_creations() then publishes. */
+/* Adds a record that group_publish_views() then publishes. */
 static void
 add_own_record(struct group *g, uint64_t author, const struct creation_facts *facts,
                const struct vector *start, struct str filter, const struct group *viewed)
@@ -502,12 +503,35 @@ publish_definition(struct group *g, const struct creation *first, const struct v
     return publish_buffers(to, &headers, &body);
 }
 
-bool
-group_review_creations(struct group *g, struct mono now, const struct group_publisher *to)
+/* Returns true if the records concern the group's present generation, and a merge is or was due. */
+static bool
+is_contested(const struct group *g, const struct survey *s)
 {
-    const struct survey     s       = survey_creations(g);
-    struct group_creations *all     = g->creations;
-    bool                    is_busy = false;
+    return g->generation == s->last_generation && !group_is_of_hook(g) &&
+           (s->has_rival || s->has_outcome);
+}
+
+bool
+group_publish_views(struct group *g, struct mono now, const struct group_publisher *to)
+{
+    CREATIONS_EACH(c, g)
+    {
+        if (c->lamport != 0 || !mono_reached(now, c->publish_at))
+            continue;
+        const struct survey s = survey_creations(g);
+        if (is_contested(g, &s) && !publish_creation(g, c->author, buf_str(&c->body), to))
+            return false;
+        c->publish_at = mono_after(now, QUIET_MS);
+    }
+    return true;
+}
+
+bool
+group_review_creations(struct group *g, struct mono now, const struct group_publisher *to,
+                       groups_has *is_at_peers)
+{
+    const struct survey     s   = survey_creations(g);
+    struct group_creations *all = g->creations;
     if (!s.first)
         return false;
     all->warnings = 0;
@@ -516,14 +540,15 @@ group_review_creations(struct group *g, struct mono now, const struct group_publ
     CREATIONS_EACH(c, g)
     if (c->facts.merged_ms + GROUP_NEWS_MS > (uint64_t)to->now.ms)
         all->warnings |= c->facts.warnings;
-    if (!mono_reached(now, all->retry_at) || (!s.has_rival && !s.has_outcome))
+    if (!mono_reached(now, all->retry_at) || !is_contested(g, &s))
         return false;
     CREATIONS_EACH(c, g)
-    if (c->lamport == 0)
-        is_busy |= publish_creation(g, c->author, buf_str(&c->body), to);
-    if (is_busy) {
-        all->retry_at = mono_after(now, QUIET_MS);
-        return false;
+    {
+        if (c->lamport == 0)
+            return false;
+        /* A peer takes its view only when it has stored the rival's record. */
+        if (!s.has_first_view && !is_at_peers(to->ctx, c->mark))
+            all->changed_at = now;
     }
     uint64_t wait_ms = QUIET_MS;
     if (!s.has_first_view)

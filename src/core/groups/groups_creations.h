@@ -7,7 +7,8 @@
  *   1. In a cluster, a *creation record* precedes the definition of a new group.  It has the
  *      creation's time and its *scope*: the start and the filters.
  *   2. A broker that learns of a second creation publishes a *view*: the record of the creation
- *      that it knew, with the group's progress from just before the merge.
+ *      that it knew, with the group's progress from just before the merge.  The view precedes the
+ *      broker's records of the merged progress, so no crash can keep those and lose the view.
  *   3. One broker restores the filters of the first creation, and reads the log.  A job is finished
  *      if a view says so within its own scope, or if it looks finished and lies in all scopes.  If
  *      other jobs look finished, the group begins a new generation, whose first snapshot lists the
@@ -41,13 +42,18 @@ struct group_publisher {
 bool groups_publish_creation(struct groups *gs, const struct group_definition *made, bool is_behind,
                              const struct group_publisher *to);
 
-/* Call this when the creator has published a moved start, before that definition is applied.
- * Only its time tells whether a peer's job is younger than the group.  So the creation counts as
- * `clock_lag_ms` earlier, which is how far the slowest peer's clock is behind this broker's. */
+/* Call this before the creator publishes a moved start.  Only its time tells whether a peer's job
+ * is younger than the group.  So the creation counts as `clock_lag_ms` earlier, which is how far
+ * the slowest peer's clock is behind this broker's. */
 void group_note_moved_start(struct group *g, uint64_t clock_lag_ms);
-/* Call this about once a second.  It publishes this broker's view, and restores the first filters.
- * Returns true if this broker should now merge the creations. */
-bool group_review_creations(struct group *g, struct mono now, const struct group_publisher *to);
+/* Publishes this broker's view if it is new, or has failed to reach the disk.  Call it before you
+ * publish the group's progress or start, and once a second.  Returns false if that has failed. */
+bool group_publish_views(struct group *g, struct mono now, const struct group_publisher *to);
+/* Call this about once a second.  It restores the first filters, and returns true if this broker
+ * should now merge the creations.  `is_at_peers` gets the publisher's `ctx`, and tells whether each
+ * linked broker with a working disk has stored a record. */
+bool group_review_creations(struct group *g, struct mono now, const struct group_publisher *to,
+                            groups_has *is_at_peers);
 /* Returns the bits of the warnings about a recent merge, as in group_status.warnings. */
 uint64_t group_creation_warnings(const struct group *g);
 

@@ -111,9 +111,9 @@ merge(bool has_witness)
 {
     const struct group_publisher first = publisher(FIRST), witness = publisher(WITNESS);
     uint32_t                     from = paper_count;
-    group_review_creations(group(FIRST), now, &first);
+    assert_true(group_publish_views(group(FIRST), now, &first));
     if (has_witness)
-        group_review_creations(group(WITNESS), now, &witness);
+        assert_true(group_publish_views(group(WITNESS), now, &witness));
     deliver(FIRST, from, paper_count);
     if (!vector_has(group_begin_merge(group(FIRST)), job.mark))
         group_merge_job(group(FIRST), &job);
@@ -173,7 +173,8 @@ records_that_return_after_their_deletion_cause_no_merge(void **state)
     assert_int_equal(merge(true), 1);
     const uint32_t count = paper_count;
     deliver(FIRST, 0, 6);
-    assert_false(group_review_creations(group(FIRST), mono_after(now, 60000), &first));
+    assert_true(group_publish_views(group(FIRST), mono_after(now, 60000), &first));
+    assert_false(group_review_creations(group(FIRST), mono_after(now, 60000), &first, has_record));
     assert_int_equal(paper_count, count);
 }
 

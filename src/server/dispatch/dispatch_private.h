@@ -124,6 +124,8 @@ void dispatch_schedule_restating(struct server *s, const struct record *r);
 
 /* Returns a publisher for the broker's own records, which is valid in this turn. */
 struct group_publisher dispatch_publisher(struct server *s);
+/* Calls group_publish_views(), and returns the error of a publish that has failed. */
+enum err dispatch_publish_views(struct server *s, struct group *g);
 /* Call this once a second.  It begins the merges that are due. */
 void scans_review_creations(struct server *s);
 /* These take a MERGE or REWIND reader.  scan_run() may end it. */

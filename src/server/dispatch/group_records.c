@@ -93,7 +93,9 @@ write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bo
                                       .body        = buf_str(&body),
                                       .keep        = !is_deferred,
                                       .is_deferred = is_deferred};
-    enum err e = c && *is_settlement ? server_publish(c, &args, ref) : server_publish_own(s, &args);
+    enum err                  e    = dispatch_publish_views(s, g);
+    if (e == ERR_OK)
+        e = c && *is_settlement ? server_publish(c, &args, ref) : server_publish_own(s, &args);
     if (e == ERR_OK)
         group_on_written(g, server_now(s));
     else if (e == ERR_FULL)

@@ -5,6 +5,8 @@
  *
  * Both run at any broker, since each has the log and the group's progress. */
 #include "core/groups/groups_creations.h"
+#include "core/log/journal.h"
+#include "core/members/roster.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
 #include "front/take.h"
@@ -31,6 +33,13 @@ struct group_publisher
 dispatch_publisher(struct server *s)
 {
     return (struct group_publisher){publish_record, s, server_wall(s)};
+}
+
+enum err
+dispatch_publish_views(struct server *s, struct group *g)
+{
+    const struct group_publisher to = dispatch_publisher(s);
+    return group_publish_views(g, server_now(s), &to) ? ERR_OK : s->dispatch.groups->publish_error;
 }
 
 /* Returns the reader of this kind whose `worker` is `owner`, or NULL.  *count gets the number of
@@ -81,16 +90,33 @@ has_whole_log(const struct server *s, const struct group *g)
     return has;
 }
 
+static bool
+is_at_peers(const void *server, struct mark m)
+{
+    const struct broker *b = server_broker(server);
+    if (!b)
+        return true;
+    const struct stream *stream = journal_find(broker_journal(b), m.stream);
+    uint32_t             linked = roster_linked(broker_roster(b));
+    for (uint8_t slot = ROSTER_SELF + 1; stream && slot < MEMBERS_MAX; slot++)
+        if (linked >> slot & 1 && stream->known[slot] < m.seq &&
+            broker_illness(b, slot) != ILLNESS_NO_STORE)
+            return false;
+    return true;
+}
+
 void
 scans_review_creations(struct server *s)
 {
     const struct group_publisher to = dispatch_publisher(s);
     size_t                       at = 0;
     uint32_t                     count;
-    if (!server_has_caught_up(s) || !server_services(s)->can_store(s))
+    if (!server_services(s)->can_store(s))
         return;
+    /* The peers wait only a few seconds for a view, so it leaves before this broker is ready. */
     for (struct group *g; (g = groups_next(server_groups(s), &at));)
-        if (group_review_creations(g, server_now(s), &to) &&
+        if (group_publish_views(g, server_now(s), &to) && server_has_caught_up(s) &&
+            group_review_creations(g, server_now(s), &to, is_at_peers) &&
             !find_scan(s, READER_MERGE, group_id(g), &count) && count < SCANS_MAX &&
             has_whole_log(s, g))
             open_scan(s, g, READER_MERGE, group_id(g), group_begin_merge(g), (struct wall){0});

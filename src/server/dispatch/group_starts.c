@@ -48,10 +48,12 @@ correct_start(struct server *s, struct group *g)
         group_finished_front(g, &start.cursor);
         CHECK(vector_set(&start.cursor, (struct mark){start.skipped_stream, 0}) == ERR_OK);
     }
-    bool     is_moved = definition.begins_anew || !vector_covers(seen, &start.cursor);
-    enum err e        = is_moved ? dispatch_define_group(s, &definition) : ERR_OK;
-    if (is_moved && e == ERR_OK && !start.has_rival)
+    bool is_moved = definition.begins_anew || !vector_covers(seen, &start.cursor);
+    if (is_moved && !start.has_rival)
         group_note_moved_start(g, broker_peer_clock_lag_ms(server_broker(s)));
+    enum err e = dispatch_publish_views(s, g);
+    if (is_moved && e == ERR_OK)
+        e = dispatch_define_group(s, &definition);
     vector_fini(&start.cursor);
     return e;
 }

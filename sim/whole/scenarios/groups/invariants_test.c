@@ -262,6 +262,47 @@ SCENARIO(such_a_creation_skips_no_job_of_a_broker_whose_clock_is_slow)
     check_single_creation_behind(-3600000);
 }
 
+/* Only B knows that the job between its two starts is unfinished. */
+SCENARIO(a_creator_that_crashes_after_moving_its_start_skips_no_job)
+{
+    start_cluster(2);
+    stop_broker(B);
+    net_isolate(1u << B);
+    start_broker(B);
+    world_run_for(SETTLE_MS);
+    call(B, "?topic=job", "new");
+    post(A, "job", "1");
+    net_heal_all();
+    while (is_text(stored(B, "job"), ""))
+        world_run_for(10);
+    world_run_for(100);
+    machine_kill(B);
+    start_broker(B);
+    meet();
+    expect_text(work(A, 9), "1");
+}
+
+/* Only B has the first creation's progress.  Without it, A would take so many skipped jobs for
+ * finished ones. */
+SCENARIO(a_merge_waits_for_the_progress_at_a_broker_with_a_slow_disk)
+{
+    enum { JOBS = 120 };
+    start_cluster(3);
+    net_isolate(1u << A);
+    call(B, "?topic=job", "new");
+    for (int i = 0; i < JOBS; i++)
+        post(A, "job", "skipped");
+    call(A, "?topic=job", "new");
+    machine_kill(C);
+    stop_broker(B);
+    world_run_for(MERGE_MS);
+    net_heal_all();
+    disk_set_slow(B, 2600, 0);
+    start_broker(B);
+    world_run_for(2 * MERGE_MS);
+    expect_text(shown(A, "backlog"), text_of("%d", JOBS));
+}
+
 /* Returns the request that finishes the job which a worker takes now. */
 static const char *
 take_for_later(uint32_t broker)
