@@ -21,6 +21,7 @@ struct office {
     uint64_t       published, read, records, record_bytes;
     struct mark    given[OFFICE_GIVEN_MAX]; /* the caller empties it */
     uint32_t       gives;
+    groups_has    *is_in_log;
 };
 
 static inline bool
@@ -102,7 +103,8 @@ office_turn(struct office *o, uint32_t broker)
                                      .is_full           = o->is_full,
                                      .is_passive        = o->is_passive[broker],
                                      .is_token_doubtful = o->is_token_doubtful,
-                                     .has_older         = o->has_older};
+                                     .has_older         = o->has_older,
+                                     .is_in_log         = o->is_in_log};
     struct group_action      act;
     bool                     any = false;
     groups_turn(o->at[broker], &view);

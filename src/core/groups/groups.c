@@ -542,6 +542,7 @@ groups_turn(struct groups *gs, const struct groups_view *view)
     gs->is_passive        = view->is_passive;
     gs->has_older         = view->has_older;
     gs->is_token_doubtful = view->is_token_doubtful;
+    gs->is_in_log         = view->is_in_log;
     if (gs->items.used == 0) /* give the memory back after a busy time */
         pool_fini(&gs->items);
     dispatcher_on_view(gs, view);

@@ -239,6 +239,9 @@ struct groups_view {
     /* A broker of an older release is reachable.  Such a broker reads only the first message of a
      * run (a range of consecutive messages) in a delta, so no runs may be written. */
     bool has_older;
+    /* Returns true if this broker's log has reached the message; it gets the `ctx` of groups_new().
+     * With NULL, the log has every message that a record names. */
+    groups_has *is_in_log;
 };
 /* Expires leases and queues this broker's report; on the coordinator it also queues grants and the
  * status.  Call it in each turn of the loop, and at least every 200 ms.  Afterwards, fetch the

@@ -57,6 +57,14 @@ may_be_adopted(const struct group_item *it, struct mono now)
            mono_since(now, it->handed_over_until) < it->downtime_ms + GROUP_ADOPTION_GRACE_MS;
 }
 
+/* A record may overtake the message that it names, and that message's only broker may then fail.
+ * A grant of such a message would hold up its worker, or a whole hook. */
+static bool
+has_arrived(const struct groups *gs, const struct group_item *it)
+{
+    return it->is_read || !gs->is_in_log || gs->is_in_log(gs->ctx, it->mark);
+}
+
 static void
 update_item_state(struct group *g, struct group_item *it)
 {
@@ -68,7 +76,8 @@ update_item_state(struct group *g, struct group_item *it)
         to = ITEM_NONE;
     else if (!ordering_allows(g, it))
         to = ITEM_BLOCKED;
-    else if (!mono_reached(now, it->not_before) || may_be_adopted(it, now))
+    else if (!mono_reached(now, it->not_before) || may_be_adopted(it, now) ||
+             !has_arrived(g->all, it))
         to = ITEM_DELAYED;
     if (to == it->state)
         return;

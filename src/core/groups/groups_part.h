@@ -319,7 +319,7 @@ struct groups {
     struct addr self;
     uint64_t    nonce, writer;
     uint64_t    grant_count; /* the grants that this process has received */
-    groups_has *has;
+    groups_has *has, *is_in_log;
     const void *ctx;
     struct map  by_id, tombstones;
     struct map  existing; /* those of `by_id` that exist */

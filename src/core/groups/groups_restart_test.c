@@ -1,4 +1,5 @@
 /* Tests of work groups at brokers that stop and start.  Broker 0 is the coordinator. */
+#include "core/groups/groups_awake.h"
 #include "core/groups/groups_handover.h"
 #include "core/groups/groups_part.h"
 
@@ -99,6 +100,30 @@ take_and_restart(uint64_t most_ms)
 }
 
 /* ---- grants ---- */
+
+static bool
+has_nothing(const void *ctx, struct mark m)
+{
+    (void)ctx, (void)m;
+    return false;
+}
+
+/* Broken if a dispatcher that knows a message only from a record granted it.  Perhaps no log has
+ * that message any more, and its worker would wait for it instead of doing other jobs. */
+static void
+a_message_is_granted_only_when_the_log_has_it(void **state)
+{
+    (void)state;
+    assert_true(take(1, WORKER));
+    dispatcher_restart_reading(office_group(&o, 0));
+    o.is_in_log = has_nothing;
+    run(0);
+    assert_int_equal(settle(1, &back), ERR_OK);
+    assert_false(take(1, WORKER));
+    o.is_in_log = office_has;
+    groups_wake_all(o.at[0]);
+    assert_true(take(1, WORKER));
+}
 
 /* Broken if a new process accepted a grant that answered its predecessor's report.  The dispatcher
  * cancels that grant, and so two workers would hold the message. */
@@ -493,6 +518,7 @@ main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
     const struct CMUnitTest tests[] = {
+        TEST(a_message_is_granted_only_when_the_log_has_it),
         TEST(a_grant_to_the_previous_process_is_ignored),
         TEST(the_dispatcher_follows_a_member_that_is_ahead),
         TEST(a_member_skips_a_lost_grant),

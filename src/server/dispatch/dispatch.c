@@ -119,6 +119,12 @@ has_mark(const void *ctx, struct mark m)
     return server_services(ctx)->has_record(ctx, m);
 }
 
+static bool
+is_in_log(const void *ctx, struct mark m)
+{
+    return server_has(ctx, m);
+}
+
 void
 dispatch_restore_record(struct server *s, const struct record *r)
 {
@@ -724,6 +730,7 @@ dispatch_turn(struct server *s)
         .slow              = cluster.slow,
         .has_older         = !server_may_limit_workers(s),
         .is_full           = !can_store(s),
+        .is_in_log         = server_broker(s) ? is_in_log : NULL,
     };
     if (!server_may_group(s))
         return;
