@@ -65,13 +65,15 @@ is_to_be_had(struct sim *s, uint32_t i, struct mark m)
 }
 
 /* Returns true if case 3 of ready.h may apply: a broker that started with a log stops waiting for
- * messages that do not arrive, and does so sooner if none of its links leads to a working disk. */
+ * messages that do not arrive, and does so sooner if none of its links leads to a steady broker
+ * with a working disk. */
 static bool
 may_give_up(const struct broker *b)
 {
     uint64_t wait_ms = READY_ALONE_MS;
     for (uint32_t k = 0; k < LINKS_MAX; k++)
-        if (b->gossip.link[k].up && !(b->gossip.link[k].their_flags & HEADS_NO_STORE))
+        if (b->gossip.link[k].up && !(b->gossip.link[k].their_flags & HEADS_NO_STORE) &&
+            !b->link[k].their_health.keeps_stalling)
             wait_ms = READY_STUCK_MS;
     return b->ready.config.has_log && mono_since(b->now, b->ready.start) >= wait_ms;
 }

@@ -90,6 +90,16 @@ find_peers_without_disk(const struct broker *b, uint32_t linked)
     return found;
 }
 
+static uint32_t
+find_stalling_peers(const struct broker *b, uint32_t linked)
+{
+    uint32_t found = 0;
+    for (const struct link *l = b->link; l < b->link + b->link_end; l++)
+        if (l->state == LINK_UP && l->their_health.keeps_stalling)
+            found |= 1u << l->member;
+    return found & linked;
+}
+
 void
 readiness_tick(struct broker *b)
 {
@@ -101,10 +111,10 @@ readiness_tick(struct broker *b)
     roster_view(&b->roster, b->now, &roster);
     check_records(b, &roster);
     const struct ready_view view = {
-        .journal       = &b->journal,
-        .members       = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
-        .linked        = roster.linked,
-        .ill           = find_peers_without_disk(b, roster.linked),
+        .journal = &b->journal,
+        .members = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
+        .linked  = roster.linked,
+        .ill = find_peers_without_disk(b, roster.linked) | find_stalling_peers(b, roster.linked),
         .all_tried     = roster.all_tried,
         .all_announced = have_all_announced(&b->gossip),
         .lacks         = gossip_lack(&b->gossip) > 0,

@@ -15,8 +15,8 @@
  *    which shows that no broker is running there.  Otherwise it holds after READY_ALONE_MS without
  *    a link.
  * 3. It started with a log, and none of the missing messages has arrived for READY_STUCK_MS.  The
- *    wait is only READY_ALONE_MS if no linked peer can store, or if no peer has been linked for
- * that long, because no other broker is known to do the cluster's work meanwhile.
+ *    wait is only READY_ALONE_MS if each linked peer cannot store or keeps stalling, or if no peer
+ *    has been linked for that long.  No other broker is then known to do the cluster's work.
  * 4. The missing messages are lost, for example with the disk of the peer that announced them.  The
  *    broker concludes this when, for READY_GONE_MS, every member has been linked and none has had a
  *    message that this broker lacks, according to its latest HEADS.  The wait allows for messages
@@ -71,7 +71,7 @@ struct ready_config {
 struct ready_view {
     const struct journal *journal;
     uint32_t              members, linked;
-    uint32_t              ill;           /* the linked peers that cannot store */
+    uint32_t              ill;           /* the linked peers that cannot store, or keep stalling */
     bool                  all_tried;     /* every member was dialled once, or is linked */
     bool                  all_announced; /* every linked peer has announced all that it has */
     bool                  lacks;         /* a linked peer has more than this broker holds */

@@ -194,6 +194,16 @@ SCENARIO(work_does_not_move_behind_a_narrow_uplink)
     expect_that(machine_is_coordinator(C));
 }
 
+/* In this run, C restarts and lacks a message that only A has.  A's disk hangs, and B keeps
+ * stalling, so C must not leave the work to B while it waits for that message. */
+SCENARIO(a_broker_restarts_beside_a_peer_that_keeps_stalling)
+{
+    struct plan plan = plan_draw(141080407);
+    world_open(&plan.world);
+    faults_prepare(&plan);
+    workload_run(&plan);
+}
+
 /* In this run, A restarts while B's disk hangs, and B announces messages that it cannot supply.  A
  * has to take over without them.  It then repeats a will, which B stores two minutes later. */
 SCENARIO(a_broker_restarts_beside_a_hanging_disk)
