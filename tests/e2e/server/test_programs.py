@@ -48,9 +48,15 @@ def test_programs_of_all_brokers_are_listed(cluster):
     def reader():
         return there.http("GET", "/programs").json()["programs"][0]
 
-    assert there.http("GET", "/topics/t/http?cursor=earliest&limit=5").status == 200
+    def read_messages(count):
+        cursor = "earliest"
+        while count > 0:  # a page may be shorter than its limit
+            page = there.http("GET", f"/topics/t/http?cursor={cursor}&limit={count}").json()
+            cursor, count = page["cursor"], count - len(page["messages"])
+
+    read_messages(5)
     assert reader()["read"] == 5 and reader()["lag_ms"] > 0
-    assert there.http("GET", "/topics/t/http?cursor=earliest&limit=100").status == 200
+    read_messages(20)
     assert there.http("POST", "/groups/g?topic=t/lines&start=earliest", "").status == 200
     assert there.http("POST", "/groups/g/take?wait=10", "").status == 200
     assert reader()["read"] == 26
