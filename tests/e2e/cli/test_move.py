@@ -46,7 +46,9 @@ def test_exactly_the_unfinished_jobs_run_at_the_new_cluster(cluster: Cluster) ->
     settings = {"lease": "7s", "retry": "3s", "attempts": 4, "in_flight": 500, "per_worker": 200, "alarm_after": "1h"}
     groups.make(old, **settings, alarm_dead=1)
     publish_lines(old, [{"topic": f"t/{i % 7}", "body": str(i)} for i in range(100)])
-    taken = groups.take(old, limit=70)
+    taken = []
+    while len(taken) < 70:  # a take answers with the jobs that are at hand
+        taken += groups.take(old, limit=70 - len(taken))
     groups.done(old, *taken[:3], *taken[5:])
     assert groups.call(old, "g/fail", id=taken[3]["id"], delay="1h").status == 200
     assert groups.call(old, "g/fail", id=taken[4]["id"], final=1, reason="broken").status == 200
