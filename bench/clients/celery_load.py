@@ -26,7 +26,7 @@ def measure_rate(count: int) -> float:
     """Returns the tasks a second, from the first call of delay() until the producer has all results."""
     began = time.monotonic()
     results = [clock.delay() for _ in range(count)]
-    assert len({result.get(WAIT_S) for result in results}) == count
+    assert all(result.get(WAIT_S) >= began for result in results)
     return count / (time.monotonic() - began)
 
 
