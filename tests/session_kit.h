@@ -213,7 +213,7 @@ page_of(const struct desk *d, const struct read *r)
     struct entry *e = (struct entry *)(void *)(p + 1);
     struct mark  *m = (struct mark *)(void *)(e + ENTRIES);
     struct vector scanned, before;
-    bool          full = false;
+    bool          full = r->only_seeks;
     vector_init(&scanned);
     vector_init(&before);
     p->lsn_first = p->lsn_next = scan_start(d, r);

@@ -78,6 +78,7 @@ sessions_fini(struct sessions *all)
     sweep_fini(&all->tail_sweep);
     shelf_fini(&all->shelf);
     subs_hits_fini(&all->hits);
+    vector_fini(&all->sought);
     subs_fini(&all->subs);
     drop_below(all);
     blob_drop(all->borrowed.batch);
@@ -300,6 +301,15 @@ enter_head(struct session *s, const struct journal *j)
     session_enter(s, SESSION_HEAD);
 }
 
+/* Returns the lsn of the first message that `seen` lacks, or 0 if only the store knows it. */
+static uint64_t
+find_first_missing(const struct sessions *all, const struct journal *j, const struct vector *seen)
+{
+    bool was_sought = all->sought_lsn > 0 && vector_covers(seen, &all->sought) &&
+                      vector_covers(&all->sought, seen);
+    return was_sought ? all->sought_lsn : journal_first_missing(j, seen);
+}
+
 static void
 start_behind_seen(struct sessions *all, struct session *s, const struct journal *j)
 {
@@ -311,7 +321,7 @@ start_behind_seen(struct sessions *all, struct session *s, const struct journal 
         return;
     }
     session_enter(s, SESSION_BEHIND);
-    s->lsn        = journal_first_missing(j, &s->seen.more);
+    s->lsn        = find_first_missing(all, j, &s->seen.more);
     s->retired_at = lacks_retired ? 0 : SESSION_NAMED_ALL;
     session_make_ready(all, s);
 }
@@ -969,6 +979,8 @@ sessions_page(struct sessions *all, uint64_t session, struct page *page)
         list_push_back(&all->failed, &s->wants_disk);
         return;
     }
+    if (s->seeks_lsn && s->lsn == 0 && !s->by_time && page->count == 0)
+        all->sought_lsn = vector_copy(&all->sought, &s->seen.more) == ERR_OK ? page->lsn_first : 0;
     session_take_page(all, s, page);
 }
 

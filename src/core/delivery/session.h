@@ -211,6 +211,10 @@ struct sessions {
     struct shelf      shelf;
     uint64_t          live_deliveries;
     uint32_t          live_runs; /* of all sessions */
+    /* The vector that the store has last translated for a sweep, and its lsn, or 0.  The devices of
+     * a broker that has stopped all return with one vector, and so need only one read. */
+    struct vector sought;
+    uint64_t      sought_lsn;
 };
 
 static inline void

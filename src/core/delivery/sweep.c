@@ -319,7 +319,7 @@ scan_tail(struct sessions *all, struct sweep *w, const struct journal *j, struct
         if (!is_over && !t)
             return true;
         if (w->lsn > j->durable_lsn)
-            w->rest_ends = mono_min(mono_after(now, 2 * mono_since(now, w->began)),
+            w->rest_ends = mono_min(mono_after(now, SWEEP_REST_FACTOR * mono_since(now, w->began)),
                                     mono_after(now, SWEEP_REST_MS_MAX));
         if (is_over || !scan_batch(all, w, j, t, &left)) {
             w->state = SWEEP_ENDING;
@@ -372,8 +372,10 @@ sweep_gather_readers(struct sessions *all)
     const bool is_crowd[2] = {counts[0] >= SWEEP_READERS, counts[1] >= SWEEP_EXACT_READERS};
     LIST_EACH(at, &all->wants_disk)
     {
-        struct session *s = LIST_OF(at, struct session, wants_disk);
-        if (!may_join(s) || !is_crowd[session_is_exact(s)])
+        struct session *s             = LIST_OF(at, struct session, wants_disk);
+        bool            is_exact      = session_is_exact(s);
+        bool            follows_crowd = !is_exact && s->lsn > 0 && s->lsn == all->sought_lsn;
+        if (!may_join(s) || !(is_crowd[is_exact] || follows_crowd))
             continue;
         s->seeks_lsn |= s->lsn == 0;
         if (!s->seeks_lsn)

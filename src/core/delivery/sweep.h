@@ -16,17 +16,18 @@
  * There are two sweeps, so that a session which lags by seconds never waits for those that lag by
  * days.  A session joins the *tail sweep* when it has scanned SWEEP_MISSED messages in memory
  * without a match, and has at least SWEEP_LEFT more ahead.  It joins the *disk sweep* when it needs
- * the disk as one of a crowd.  Sessions with exact filters form a crowd of their own, and a larger
- * one, because the index finds their messages quickly.  A session that wants at least one in
- * SWEEP_SPARSE messages gains nothing from a sweep, and reads alone.
+ * the disk as one of a crowd, or at the position that the last crowd had.  Sessions with exact
+ * filters form a crowd of their own, and a larger one, because the index finds their messages
+ * quickly.  A session that wants at least one in SWEEP_SPARSE messages gains nothing from a sweep,
+ * and reads alone.
  *
  * A member leaves the sweep early if the next message for it is larger than 16 KiB, or if the sweep
  * finds another message for it after collecting more than 64 KiB.  The member gets a page that ends
  * just before that message, and continues alone from there.
  *
  * While clients keep arriving, one sweep would follow another and use all of the processor.  So
- * after a sweep has reached the end of the log, the next one waits twice as long as that sweep
- * took, but at most SWEEP_REST_MS_MAX.
+ * after a sweep has reached the end of the log, the next one waits SWEEP_REST_FACTOR times as long
+ * as that sweep took, but at most SWEEP_REST_MS_MAX.
  *
  * A sweep ends early at a damaged message, at a gap or a digest-only message in memory, or when it
  * has collected more than 8 MiB.
@@ -50,6 +51,7 @@ enum {
     SWEEP_READERS       = 4,   /* this many sessions with wildcards are a crowd */
     SWEEP_EXACT_READERS = 16,  /* and this many without */
     SWEEP_SPARSE        = 16,
+    SWEEP_REST_FACTOR   = 8,
     SWEEP_REST_MS_MAX   = 300,
 };
 

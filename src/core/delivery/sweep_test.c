@@ -215,6 +215,38 @@ others_do_not_wait_for_the_disk_sweep(void **state)
     mem_free(c);
 }
 
+/* Broken if each device of a broker that has stopped costs a read of the disk. */
+static void
+devices_with_one_position_need_no_reads_of_their_own(void **state)
+{
+    (void)state;
+    struct crowd *c    = mem_new(sizeof *c);
+    struct writer w    = writer_of(7);
+    struct vector seen = {0};
+    open_crowd(c, 1, 0);
+    c->d.page_max = 0;
+    for (uint32_t i = 0; i < 40; i++)
+        store(&c->d, write_batch(&w, (struct writing){.topic = "noise/x", .count = 16}));
+    store(&c->d, write_batch(&w, (struct writing){.topic = "t/0", .count = 1}));
+    store(&c->d, write_batch(&w, (struct writing){.topic = "t/1", .count = 1}));
+    for (uint64_t lsn = 1; lsn <= c->d.j.lsn; lsn++)
+        c->topic[lsn] = lsn <= 640 ? "noise/x" : lsn == 641 ? "t/0" : "t/1";
+    assert_int_equal(vector_raise(&seen, (struct mark){7, 20}), ERR_OK);
+    for (uint32_t i = 0; i < SESSIONS; i++) {
+        snprintf(c->filter[i], sizeof *c->filter, "t/%u/#", i % 2);
+        c->s[i]    = subscribe(&c->d, c->filter[i], i + 1);
+        c->next[i] = 21;
+        assert_int_equal(session_start_at(&c->d.all, c->s[i], &c->d.j, &seen, 20), ERR_OK);
+        for (; i + 1 >= SWEEP_READERS && !pull_all(c); c->now.ms++)
+            take_turn(c);
+    }
+    assert_int_equal(c->got, SESSIONS);
+    assert_int_equal(c->reads, SWEEP_READERS);
+    vector_fini(&seen);
+    end_crowd(c);
+    mem_free(c);
+}
+
 /* Broken when a message of megabytes is copied for thousands of clients. */
 static void
 long_messages_are_not_copied(void **state)
@@ -299,8 +331,8 @@ a_sweep_is_followed_by_a_rest(void **state)
         }
         sweep_gather_readers(&c->d.all);
         for (; !sweep_turn(&c->d.all, &c->d.j, c->now, &r); c->now.ms++)
-            assert_int_equal(sweep_deadline(&c->d.all).ms, ended.ms + 20);
-        assert_int_equal(c->now.ms, ended.ms + 20 * round);
+            assert_int_equal(sweep_deadline(&c->d.all).ms, ended.ms + 80);
+        assert_int_equal(c->now.ms, ended.ms + 80 * round);
         assert_true(sweep_deadline(&c->d.all).ms == MONO_NEVER.ms);
         c->now.ms += 10;
         while (w->state != SWEEP_IDLE) {
@@ -320,6 +352,7 @@ main(void)
         cmocka_unit_test(each_gets_what_it_wants),
         cmocka_unit_test(one_read_does_for_all),
         cmocka_unit_test(others_do_not_wait_for_the_disk_sweep),
+        cmocka_unit_test(devices_with_one_position_need_no_reads_of_their_own),
         cmocka_unit_test(long_messages_are_not_copied),
         cmocka_unit_test(what_is_found_has_a_limit),
         cmocka_unit_test(a_sweep_is_followed_by_a_rest),
