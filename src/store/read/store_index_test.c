@@ -265,6 +265,7 @@ a_pattern_is_asked_once_for_each_topic(void **state)
     assert_int_equal(f.count, rare_below(ALL + 1));
     assert_true(f.pages > 2);
     assert_true(f.work_max < WORK_MAX + 20000);
+    assert_true(f.work < TOPICS * WORK_LOOKUP); /* most names were read in blocks */
     assert_in_range(asked, TOPICS - 100, TOPICS + 1);
     vector_fini(&f.seen);
     f = read_all(&d, 1, ALL, filter[0]);

@@ -79,6 +79,7 @@ static const char *const text_of[READING_COUNT] = {
                     " LEFT JOIN topics t ON t.id = m.topic"
                     " WHERE m.lsn >= ?1 AND m.lsn <= ?2 ORDER BY m.lsn",
     [READ_TOPIC]  = "SELECT name FROM topics WHERE id = ?1",
+    [READ_TOPICS] = "SELECT id, name FROM topics WHERE id BETWEEN ?1 AND ?2",
     [READ_ORIGIN] = "SELECT origin FROM streams WHERE stream = ?1",
     [READ_ORIGINS]  = "SELECT origin FROM streams WHERE origin <> '' UNION SELECT origin FROM kept"
                       " UNION SELECT host || ':' || port FROM peers",

@@ -41,6 +41,7 @@ enum reading {
     READ_BEFORE,  /* what lies before an lsn, backwards */
     READ_ROWS,    /* of one batch, names joined */
     READ_TOPIC,
+    READ_TOPICS, /* the ids and names in a range of ids */
     READ_ORIGIN,
     READ_ORIGINS, /* of all brokers that the file knows */
     READ_TOPIC_ID,

@@ -14,6 +14,7 @@
 enum {
     VERDICTS_BYTES_MAX = 4 << 20, /* of all that are kept; the one in use may be larger */
     TOPICS_MIN         = 1024,
+    BLOCK_TOPICS       = 32,
     KNOWN              = 1,
     WANTED             = 2,
 };
@@ -125,33 +126,61 @@ make_room(struct store_reader *r, struct verdicts *v, uint64_t id)
         drop_verdicts(r, longest_unused(r, v));
 }
 
-static enum err
-ask(struct store_reader *r, const struct read *read, uint64_t id, uint32_t *verdict)
+static uint32_t
+get_verdict(const struct verdicts *v, uint64_t id)
 {
-    struct str name;
-    enum err   e = find_name(r, id, &name);
-    if (e != ERR_OK)
-        return e;
-    *verdict = KNOWN | (read->want(read->want_ctx, name) ? WANTED : 0);
-    sqlite3_reset(r->sql[READ_TOPIC]);
-    return ERR_OK;
+    return id < v->topics ? (uint32_t)v->bits[id / 4] >> id % 4 * 2 & 3 : 0;
+}
+
+/* Only a topic that exists gets a verdict, so a damaged id takes no memory. */
+static void
+ask_filters(struct store_reader *r, const struct read *read, uint64_t id, struct str name)
+{
+    struct verdicts *v       = r->in_use;
+    uint32_t         verdict = KNOWN | (read->want(read->want_ctx, name) ? WANTED : 0);
+    if (id >= v->topics)
+        make_room(r, v, id);
+    v->bits[id / 4] = (uint8_t)(v->bits[id / 4] | verdict << id % 4 * 2);
+}
+
+/* A read that needs a second topic of a block of ids will probably need all of them, and stepping
+ * through the block takes a third of the time of searching for each.  After an error, judge() meets
+ * that error itself if it concerns the topic. */
+static void
+judge_block(struct store_reader *r, const struct read *read, uint64_t id)
+{
+    sqlite3_stmt *q     = r->sql[READ_TOPICS];
+    uint64_t      first = id - id % BLOCK_TOPICS, last = first + BLOCK_TOPICS - 1;
+    uint32_t      known = 0;
+    for (id = first; id <= last; id++)
+        known += get_verdict(r->in_use, id) & KNOWN;
+    if (known != 1)
+        return;
+    sql_bind_u64(q, 1, first);
+    sql_bind_u64(q, 2, last);
+    while (sqlite3_step(q) == SQLITE_ROW) {
+        id = sql_u64(q, 0);
+        if (id >= first && id <= last && !(get_verdict(r->in_use, id) & KNOWN))
+            ask_filters(r, read, id, sql_bytes(q, 1));
+    }
+    sqlite3_reset(q);
+    r->work += WORK_LOOKUP; /* no more than the search, so that a call gets past one segment */
 }
 
 static enum err
 judge(struct store_reader *r, const struct read *read, uint64_t id, bool *wanted)
 {
-    struct verdicts *v       = r->in_use;
-    uint32_t         shift   = id % 4 * 2;
-    uint32_t         verdict = id < v->topics ? (uint32_t)v->bits[id / 4] >> shift & 3 : 0;
-    if (!(verdict & KNOWN)) {
-        enum err e = ask(r, read, id, &verdict);
+    if (!(get_verdict(r->in_use, id) & KNOWN))
+        judge_block(r, read, id);
+    if (!(get_verdict(r->in_use, id) & KNOWN)) {
+        struct str name;
+        enum err   e = find_name(r, id, &name);
         if (e != ERR_OK)
             return e;
-        if (id >= v->topics) /* there is such a topic: a damaged id takes no memory */
-            make_room(r, v, id);
-        v->bits[id / 4] = (uint8_t)(v->bits[id / 4] | verdict << shift);
+        ask_filters(r, read, id, name);
+        sqlite3_reset(r->sql[READ_TOPIC]);
     }
-    *wanted = verdict & WANTED;
+    *wanted = get_verdict(r->in_use, id) & WANTED;
     return ERR_OK;
 }
 
