@@ -642,6 +642,7 @@ give_on_page(struct broker *b, struct give *g, const struct page *page)
     }
     struct buf ends = {0};
     if (page->records) {
+        buf_append(&ends, h.body);
         list_ends(b, g, page->records, &ends);
         h.body = buf_str(&ends);
     }

@@ -601,3 +601,35 @@ SCENARIO(a_delayed_publish_revives_no_session)
 }
 
 SCENARIOS_MAIN
+
+/* A full disk cannot store the end of a session, so its records are still at every broker. */
+static void
+check_clean_start_on_full_disk(uint32_t home, uint32_t next)
+{
+    start_cluster(3);
+    disconnects(lamp_at(home, 3600));
+    world_run_for(2000);
+    disk_set_full(A, true);
+    expect_http(503, A, "POST /topics/u", "refused");
+    ends_session_at(A);
+    world_run_for(15000);
+    struct actor *lamp = dials(next, "client=lamp expiry=3600");
+    receives(lamp, "CONNACK present=0");
+    post(B, "unwanted");
+    receives_nothing(lamp, 1000);
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_ends_the_session_at_a_peer)
+{
+    check_clean_start_on_full_disk(A, B);
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_ends_the_session_there)
+{
+    check_clean_start_on_full_disk(A, A);
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_ends_the_session_of_a_peer)
+{
+    check_clean_start_on_full_disk(C, B);
+}

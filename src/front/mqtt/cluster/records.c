@@ -314,6 +314,27 @@ remember_ends(struct mqtt_server *mqtt, struct str lines)
 }
 
 void
+mqtt_records_list_unstored_ends(const struct mqtt_server *mqtt, uint64_t client, struct buf *lines)
+{
+    enum { LINES_BYTES_MAX = 4096 };
+    const struct mqtt_records *p        = mqtt->records;
+    bool                       has_loss = own_receipt_has_loss(mqtt->server, p->since_tick);
+    const struct str all[] = {buf_str(&p->deletions), has_loss ? buf_str(&p->published) : STR("")};
+    char             start[sizeof RECORD_ENDS_LINE + KEY_BYTES];
+    int              start_bytes =
+        snprintf(start, sizeof start, RECORD_ENDS_LINE MQTT_RECORDS "%016" PRIx64, client);
+    for (int i = 0; i < 2; i++)
+        for (struct str rest = all[i]; rest.n > 0 && lines->n < LINES_BYTES_MAX;) {
+            const uint8_t *line = memmem(rest.p, rest.n, start, (size_t)start_bytes);
+            if (!line)
+                break;
+            rest = str_cut(rest, (size_t)(line - rest.p) + STR(RECORD_ENDS_LINE).n, rest.n);
+            struct str key = str_take_until(&rest, '\n');
+            buf_sayf(lines, "%.*s %" PRIu64 "\n", STR_ARG(key), server_stamp(mqtt->server));
+        }
+}
+
+void
 mqtt_records_note_stored_end(struct mqtt_server *mqtt, struct mark end)
 {
     struct vector *ends = &mqtt->records->ends;

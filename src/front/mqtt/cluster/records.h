@@ -142,6 +142,11 @@ void mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, u
  * `client`?  Other brokers may then still have the record.  Clients share table entries, so the
  * function may also return true because of another client. */
 bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client);
+/* Appends a line "KEY LAMPORT" to `lines` for each of the client's sessions whose end the log has
+ * not taken, or has lost.  LAMPORT is the present Lamport time, since the end will get a later one.
+ */
+void mqtt_records_list_unstored_ends(const struct mqtt_server *mqtt, uint64_t client,
+                                     struct buf *lines);
 /* Adds the message that has ended a session to `ends`. */
 void mqtt_records_note_stored_end(struct mqtt_server *mqtt, struct mark end);
 /* Publishes all scheduled deletions and the session's scheduled records at once, regardless of the

@@ -102,7 +102,8 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
 /* Answers for a client that has no session here.  If the session has just ended, the deletions have
  * to reach the other broker before that broker reads the client's records.  Otherwise it would send
  * a will that was sent or discarded already.  After a network partition, that broker may also lack
- * a much older end, and would resume its own copy of the session. */
+ * a much older end, and would resume its own copy of the session.  So would it if this broker's
+ * disk cannot store the end. */
 static enum err
 give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
              struct handover_reply *reply)
@@ -116,6 +117,9 @@ give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
     buf_sayf(&mqtt->text, MQTT_RECORDS "%016" PRIx64 "/", d->key);
     reply->records = buf_str(&mqtt->text);
     reply->ends    = &mqtt->records->ends;
+    buf_reset(&mqtt->payload);
+    mqtt_records_list_unstored_ends(mqtt, d->key, &mqtt->payload);
+    reply->what.body = buf_str(&mqtt->payload);
     return ERR_OK;
 }
 
