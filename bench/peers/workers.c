@@ -121,7 +121,7 @@ use_server(struct worker *w, unsigned turn)
         if (!*link || setvbuf(*link, w->read[w->turn], _IOFBF, IN_BYTES) != 0)
             load_die("fdopen");
     }
-    w->in = *link;
+    w->in = *link; /* NOLINT(clang-analyzer-unix.Stream): links stay open until the process ends */
     w->fd = fileno(*link);
 }
 

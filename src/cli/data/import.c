@@ -11,6 +11,7 @@
 #include "cli/data/mqtt_link.h"
 #include "cli/find_broker.h"
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -349,6 +350,8 @@ import_file(const struct options *o)
     struct hearsay *h = cli_open(o, NAME);
     if (!h)
         return EXIT_USAGE;
+    CHECK(program_commands.readings ||
+          !is_history(o)); /* cli_check_reading_options() has refused */
     int code = is_history(o) ? program_commands.readings->import_file(o, h) : import_lines(o, h);
     hearsay_close(h);
     return code;

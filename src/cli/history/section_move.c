@@ -1,6 +1,7 @@
 #include "cli/history/section_move.h"
 
 #include "base/arena.h"
+#include "base/check.h"
 #include "codec/http_url.h"
 #include "codec/json_write.h"
 #include "core/topics/alarm_topic.h"
@@ -292,6 +293,7 @@ section_move(const struct view *section, const struct replacement *r, struct buf
     m.problem   = NULL;
     m.is_moving = m.has_old && (m.reads_moved || !r->from.field.p);
     write_options(&m, &options.all, out);
+    CHECK(r->from.field.p || r->from.field.n == 0);
     if (m.reads_moved && m.has_others && (r->factor.n > 0 || !str_eq(r->from.field, r->to.field)))
         m.problem = "it reads the same field of other topics, too";
     if (m.reads_moved && m.reads_unmoved && !m.has_new)

@@ -1,5 +1,6 @@
 #include "cli/mosquitto/rules.h"
 
+#include "base/check.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
@@ -88,6 +89,7 @@ rules_resolve(struct findings *f, struct ordered_rules *r, struct user_change *u
                            RULES_MAX);
     for (unsigned i = 0; i < r->count; i++) {
         const struct ordered_rule *rule = &r->rule[i];
+        CHECK(rule->filter);
         if (rule->allows) {
             /* To Mosquitto, Hearsay's wildcard for '$' topics is an ordinary level. */
             if (!is_reserved(str_of(rule->filter), list) &&

@@ -206,6 +206,7 @@ record_set_ask(struct str after, record_next *next, void *ctx)
         n++;
     }
     sum[s.sums - 1].upto = (struct str){0}; /* the last interval has no upper bound */
+    /* NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): the copy has sums of its own */
     return record_set_copy(&s);
 }
 

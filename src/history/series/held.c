@@ -81,8 +81,10 @@ held_pack(struct held *h)
 const struct held_block *
 held_next_block(const struct held_topic *t, const struct held_block *b, struct span times)
 {
-    const struct held_block *all   = t ? (const void *)t->blocks.p : NULL;
-    size_t                   count = t ? t->blocks.n / sizeof *b : 0;
+    if (!t)
+        return NULL;
+    const struct held_block *all   = (const void *)t->blocks.p;
+    size_t                   count = t->blocks.n / sizeof *b;
     size_t                   low = b ? (size_t)(b - all) + 1 : 0, high = count;
     while (low < high) {
         size_t middle = (low + high) / 2;
