@@ -486,12 +486,15 @@ SCENARIO(a_connect_that_was_abandoned_during_its_takeover_has_no_will)
     world_run_for(20);
     machine_pause(A);
     closes(lamp);
+    net_isolate(1 << A);
     world_run_for(10000);
     lamp = lamp_connects(B, "clean");
     publishes(lamp, "topic=state payload=asleep qos=1 retain");
     disconnects(lamp);
     machine_resume(A);
+    world_run_for(3000);
     heal_and_settle();
+    expect_text(stored(A, "state"), "online asleep");
     expect_state("asleep");
 }
 

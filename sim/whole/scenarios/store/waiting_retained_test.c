@@ -400,6 +400,7 @@ SCENARIO(a_copy_from_behind_a_cut_loses_against_a_newer_state)
     expect_soon(retained(A, "t"), "open");
     net_heal_all();
     expect_soon(stored(B, "t"), "closed locked open");
+    world_run_for(1000);
     expect_text(payloads(watcher), "closed open locked");
     expect_state(2, "locked");
 }
