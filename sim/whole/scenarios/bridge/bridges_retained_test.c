@@ -199,6 +199,29 @@ SCENARIO(a_hub_stores_a_message_once_that_has_bypassed_a_full_disk)
     expect_text(stored(HUB, "t"), "1");
 }
 
+/* The resend leaves the topic to its copy in the backlog, which seems to have crossed already. */
+SCENARIO(a_hub_that_returns_empty_gets_a_state_that_has_bypassed_a_full_disk)
+{
+    start_with_plain_hub(2, "out = t\nout = u\nin-flight = 1\nprotocol = 3.1.1");
+    uint32_t runner = find_runner(), other = A + B - runner;
+    disk_set_full(other, true);
+    hang_up(expect_http(503, other, "POST /topics/other", "x"));
+    world_run_for(1000);
+    hang_up(expect_http(200, other, "POST /topics/t?acks=0\nHearsay-Retain: 1", "1"));
+    expect_soon(retained(HUB, "t"), "1");
+    world_run_for(1000);
+    machine_kill(HUB);
+    disk_erase(HUB);
+    world_run_for(5000);
+    for (int i = 0; i < 5; i++) /* so that the state still waits when the resend passes its topic */
+        post(runner, "u", "ahead");
+    disk_set_full(other, false);
+    expect_soon(stored(runner, "t"), "1");
+    start_broker(HUB);
+    world_run_for(30000);
+    expect_text(retained(HUB, "t"), "1");
+}
+
 /* The second process cannot record that it runs the bridge, so the disk shows an orderly stop. */
 SCENARIO(a_state_that_is_lost_on_a_full_disk_does_not_stay_at_the_hub)
 {

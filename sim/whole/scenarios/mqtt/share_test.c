@@ -179,7 +179,8 @@ SCENARIO(a_member_of_many_shares_roams_with_messages_in_flight)
         subscribes(members[member_count - 1], "filter=$share/g%u/jobs qos=2", i % SHARES);
         acknowledges(members[member_count - 1], true);
     }
-    struct actor *roamer = members[member_count++] = connects(A, "client=roamer expiry=3600");
+    struct actor *roamer = members[member_count++] =
+        connects(A, "client=roamer expiry=3600 receive_maximum=4096");
     for (uint32_t i = 0; i < SHARES; i++)
         subscribes(roamer, "filter=$share/g%u/jobs qos=2", i);
     world_run_for(2000 - world_now_ms() % 500 + 100); /* just after the brokers' statuses */
