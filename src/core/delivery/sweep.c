@@ -38,6 +38,7 @@ struct sweep_member {
     uint32_t        too_early; /* messages that it has matched before its position */
     uint64_t        lsn;       /* the session's position when it joined */
     uint64_t        last;      /* lsn of the last entry; two filters may match the same message */
+    bool            may_grow;  /* the last entry is the gap of erased messages */
     struct buf      entries, text;
 };
 
@@ -170,8 +171,27 @@ keep_entry(struct sweep *w, struct sweep_member *c, const struct entry *e)
     keep_text(&c->text, &copy.headers);
     keep_text(&c->text, &copy.body);
     CHECK(buf_add(&c->entries, (struct str){(const uint8_t *)&copy, sizeof copy}) == ERR_OK);
-    c->last = e->lsn;
+    c->last     = e->lsn;
+    c->may_grow = false;
     w->bytes += c->entries.n + c->text.n - before;
+}
+
+/* Erased messages that follow each other are one gap, as in a page that the store makes. */
+static void
+keep_erased(struct sweep *w, struct sweep_member *c, const struct entry *e)
+{
+    struct entry *last =
+        c->may_grow ? (struct entry *)(void *)(c->entries.p + c->entries.n) - 1 : NULL;
+    if (last && last->mark.stream == e->mark.stream && last->gap_to + 1 == e->mark.seq &&
+        (last->gap_expired > 0) == (e->gap_expired > 0)) {
+        last->gap_expired += e->gap_expired;
+        last->gap_to  = e->gap_to;
+        last->lamport = e->lamport;
+        c->last       = e->lsn;
+        return;
+    }
+    keep_entry(w, c, e);
+    c->may_grow = true;
 }
 
 /* ---- the scan ---- */
@@ -207,6 +227,8 @@ offer_entry(struct sessions *all, struct sweep_member *c, const struct entry *e)
     if (e->headers.n + e->body.n > LARGE_BYTES || may_have_seen_winner ||
         c->text.n + c->entries.n > PAGE_BYTES)
         give_page(all, c, e->lsn);
+    else if (e->gap_to != 0 && e->topic.n == 0)
+        keep_erased(c->sweep, c, e);
     else
         keep_entry(c->sweep, c, e);
 }

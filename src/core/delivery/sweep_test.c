@@ -247,6 +247,39 @@ devices_with_one_position_need_no_reads_of_their_own(void **state)
     mem_free(c);
 }
 
+/* Broken if a reader learns of other gaps in a crowd than it does alone. */
+static void
+erased_neighbours_are_one_gap(void **state)
+{
+    (void)state;
+    struct crowd   *c = mem_new(sizeof *c);
+    struct writer   w = writer_of(7);
+    struct session *s[SWEEP_READERS];
+    struct read     r;
+    struct entry    e;
+    open_crowd(c, 1, 0);
+    store(&c->d, write_batch(&w, (struct writing){.topic = "t/0", .count = 4}));
+    store(&c->d, write_batch(&w, (struct writing){.topic = "noise/x", .count = 1}));
+    for (uint32_t i = 0; i < SWEEP_READERS; i++)
+        s[i] = begin_lagging(c, "t/#", 1);
+    sweep_gather_readers(&c->d.all);
+    assert_true(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
+    struct page  *page   = page_of(&c->d, &r);
+    struct entry *erased = (struct entry *)(void *)(page + 1);
+    for (uint32_t i = 0; i < 3; i++)
+        erased[i].gap_to = erased[i].mark.seq;
+    sweep_on_page(&c->d.all, page);
+    while (c->d.all.sweep.state != SWEEP_IDLE)
+        assert_false(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
+
+    assert_int_equal(session_pull(&c->d.all, s[0], &c->d.j, &e), ERR_OK);
+    assert_true(e.mark.seq == 1 && e.gap_to == 3);
+    assert_int_equal(session_pull(&c->d.all, s[0], &c->d.j, &e), ERR_OK);
+    assert_true(e.mark.seq == 4 && e.gap_to == 0);
+    close_desk(&c->d);
+    mem_free(c);
+}
+
 /* Broken when a message of megabytes is copied for thousands of clients. */
 static void
 long_messages_are_not_copied(void **state)
@@ -353,6 +386,7 @@ main(void)
         cmocka_unit_test(one_read_does_for_all),
         cmocka_unit_test(others_do_not_wait_for_the_disk_sweep),
         cmocka_unit_test(devices_with_one_position_need_no_reads_of_their_own),
+        cmocka_unit_test(erased_neighbours_are_one_gap),
         cmocka_unit_test(long_messages_are_not_copied),
         cmocka_unit_test(what_is_found_has_a_limit),
         cmocka_unit_test(a_sweep_is_followed_by_a_rest),
