@@ -119,7 +119,8 @@ def test_the_status_reports_the_part_that_is_gone(cluster: Cluster) -> None:
         write(broker, "".join(f'big,k={k} t="{noise.randbytes(30000).hex()}" {OLD + second}\n' for k in range(4)))
     broker.kill()
     run(broker, RELEASE_0_4, "--retention-bytes", "4M")
-    wait_for(lambda: len(broker.sqlite(WRITES)) < 60, 60, "retention")
+    # A slow run lets 0.5.0 count the first writes, so retention has to remove more than those.
+    wait_for(lambda: len(broker.sqlite(WRITES)) < 40, 60, "retention")
     broker.stop()
     left = len(broker.sqlite(WRITES))
     run(broker, None)
