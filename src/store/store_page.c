@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types/page.h"
 #include "core/types/types_budget.h"
 #include "core/types/types_marks.h"
 
@@ -69,14 +70,8 @@ page_entry(struct page_maker *m, const struct entry *e)
 void
 page_lost(struct page_maker *m, const struct entry *e)
 {
-    struct entry *last = m->count > 0 && m->may_grow ? &m->entry[m->count - 1] : NULL;
-    if (last && last->mark.stream == e->mark.stream && last->gap_to + 1 == e->mark.seq &&
-        (last->gap_expired > 0) == (e->gap_expired > 0)) {
-        last->gap_expired += e->gap_expired;
-        last->gap_to  = e->gap_to;
-        last->lamport = e->lamport;
+    if (m->count > 0 && m->may_grow && page_extend_gap(&m->entry[m->count - 1], e))
         return;
-    }
     page_entry(m, e);
     m->may_grow = true;
 }

@@ -182,12 +182,8 @@ keep_erased(struct sweep *w, struct sweep_member *c, const struct entry *e)
 {
     struct entry *last =
         c->may_grow ? (struct entry *)(void *)(c->entries.p + c->entries.n) - 1 : NULL;
-    if (last && last->mark.stream == e->mark.stream && last->gap_to + 1 == e->mark.seq &&
-        (last->gap_expired > 0) == (e->gap_expired > 0)) {
-        last->gap_expired += e->gap_expired;
-        last->gap_to  = e->gap_to;
-        last->lamport = e->lamport;
-        c->last       = e->lsn;
+    if (last && page_extend_gap(last, e)) {
+        c->last = e->lsn;
         return;
     }
     keep_entry(w, c, e);

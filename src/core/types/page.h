@@ -1,4 +1,4 @@
-/* page.h - giving back what passes between core and the store. */
+/* page.h - small operations on the pages and results that pass between core and the store. */
 #ifndef CORE_TYPES_PAGE_H
 #define CORE_TYPES_PAGE_H
 
@@ -16,5 +16,19 @@ void gap_list_drop(struct gap_list *l);
 
 /* All references that were passed along in it. */
 void commit_drop(const struct commit *c);
+
+/* Extends the gap `last` by the gap `next`, if that follows it directly in the same stream, and
+ * both or neither have expired.  Returns whether it did. */
+static inline bool
+page_extend_gap(struct entry *last, const struct entry *next)
+{
+    if (last->mark.stream != next->mark.stream || last->gap_to + 1 != next->mark.seq ||
+        (last->gap_expired > 0) != (next->gap_expired > 0))
+        return false;
+    last->gap_expired += next->gap_expired;
+    last->gap_to  = next->gap_to;
+    last->lamport = next->lamport;
+    return true;
+}
 
 #endif
