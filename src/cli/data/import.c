@@ -350,8 +350,8 @@ import_file(const struct options *o)
     struct hearsay *h = cli_open(o, NAME);
     if (!h)
         return EXIT_USAGE;
-    CHECK(program_commands.readings ||
-          !is_history(o)); /* cli_check_reading_options() has refused */
+    /* A build without readings has refused their options in cli_check_reading_options(). */
+    CHECK(program_commands.readings || !is_history(o));
     int code = is_history(o) ? program_commands.readings->import_file(o, h) : import_lines(o, h);
     hearsay_close(h);
     return code;
