@@ -114,6 +114,7 @@ carry_out_one(struct sim *s, uint32_t i, const struct effect *e)
     case EFFECT_TAKEN: /* only sim/whole has stored sessions and work groups */
     case EFFECT_ASKED:
     case EFFECT_SPARED:
+    case EFFECT_PEER_ENDS:
     case EFFECT_GROUP:
         break;
     }

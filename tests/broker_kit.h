@@ -151,6 +151,9 @@ note(struct desk *d, const struct effect *e)
         s->a = e->spared.key;
         s->b = e->spared.serial;
         break;
+    case EFFECT_PEER_ENDS:
+        s->a = e->peer_ends.n;
+        break;
     case EFFECT_GROUP:
         s->a = e->group.text.n;
         break;

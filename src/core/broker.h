@@ -197,7 +197,8 @@ enum effect_kind {
     EFFECT_TAKEN,
     EFFECT_ASKED, /* GIVE must follow */
     EFFECT_SPARED,
-    EFFECT_GROUP, /* for groups_on_frame() */
+    EFFECT_PEER_ENDS, /* for mqtt_server_on_peer_ends() */
+    EFFECT_GROUP,     /* for groups_on_frame() */
 };
 
 struct effect {
@@ -236,6 +237,7 @@ struct effect {
         struct client_taken       taken;
         struct client_asked       asked;
         struct client_replica_ack spared;
+        struct str                peer_ends;
         struct frame_group        group;
     };
 };

@@ -215,5 +215,11 @@ MUST_USE bool server_find_checkpoint(const struct server *s, const struct record
 void server_visit_checkpoints(const struct server *s,
                               void (*visit)(void *ctx, const struct frame_place *p), void *ctx);
 void server_restore_checkpoint(struct server *s, const struct frame_place *p);
+/* These do the same for the replicas of brokers that are out of reach; see
+ * core/takeover/qos2_replica.h. */
+void server_visit_orphaned_replicas(const struct server *s,
+                                    void (*visit)(void *ctx, const struct orphaned_replica *r),
+                                    void *ctx);
+void server_restore_replica(struct server *s, const struct orphaned_replica *r);
 
 #endif

@@ -175,25 +175,33 @@ raise_checkpoint_stamp(struct broker *b, uint8_t from, uint64_t stamp)
             last[i]->stamp = stamp;
 }
 
+/* Returns NULL if the pool is full. */
+static struct qos2_replica *
+add_replica(struct takeover *t, uint64_t key, uint8_t from, const struct handover *what)
+{
+    struct qos2_replica *s = pool_take(&t->replicas);
+    if (!s)
+        return NULL;
+    *s = (struct qos2_replica){.key = key, .from = from, .what = handover_copy(what)};
+    map_add(&t->replica_by_key, key, s);
+    list_init(&s->in);
+    list_init(&s->taken);
+    return s;
+}
+
 static void
 keep_replica(struct broker *b, uint8_t from, const struct frame_spare *f)
 {
     struct takeover         *t = &b->takeover;
     struct peer_checkpoints *p = &t->checkpoints[from];
-    struct qos2_replica     *s = pool_take(&t->replicas);
+    struct qos2_replica     *s = add_replica(t, f->key, from, &f->what);
     if (!s)
         return;
-    s->key        = f->key;
     s->serial     = f->serial;
     s->bytes      = f->bytes;
-    s->from       = from;
-    s->what       = handover_copy(&f->what);
     s->checkpoint = f->flags & SPARE_BEHIND ? (p->next ? p->next : p->usable[0]) : NULL;
     if (s->checkpoint)
         blob_keep(s->checkpoint);
-    map_add(&t->replica_by_key, s->key, s);
-    list_init(&s->in);
-    list_init(&s->taken);
     if (is_visible(b, s->what->after))
         ack_replica(b, s);
     else
@@ -218,6 +226,10 @@ spare_frame(struct broker *b, uint32_t link, const struct frame *f)
     }
     stamp_client(&b->clock, s->what.stamp);
     raise_checkpoint_stamp(b, b->link[link].member, s->what.seen_stamp);
+    if (s->what.kind == HANDOVER_NOTHING && s->what.body.n > 0) {
+        out_add(&b->out, &(struct effect){.kind = EFFECT_PEER_ENDS, .peer_ends = s->what.body});
+        old = NULL;
+    }
     /* The client has left the sender for another broker. */
     if (old && old->what->stamp > s->what.stamp)
         return;
@@ -279,12 +291,10 @@ broker_earlier_replica(struct broker *b, uint64_t key, uint64_t stamp)
     return s ? s->what : NULL;
 }
 
-struct handover *
-spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
+/* Returns a blob with the replica and its whole vector. */
+static struct handover *
+complete_replica(const struct qos2_replica *s)
 {
-    struct qos2_replica *s = find_superseded(b, key, stamp);
-    if (!s)
-        return NULL;
     struct handover h = *s->what;
     struct vector   seen;
     vector_init(&seen);
@@ -294,14 +304,53 @@ spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
     for (uint32_t i = 0; i < h.seen_count; i++)
         if (vector_raise(&seen, h.seen[i]) != ERR_OK)
             break;
-    h.seen       = seen.at;
-    h.seen_count = seen.count;
-    uint64_t seq = vector_seq(&b->journal.visible, h.after.stream);
-    if (seq > h.after.seq) /* the client may send any later message of this stream again, too */
-        h.after.seq = seq;
+    h.seen               = seen.at;
+    h.seen_count         = seen.count;
     struct handover *all = handover_copy(&h);
     vector_fini(&seen);
+    return all;
+}
+
+struct handover *
+spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
+{
+    struct qos2_replica *s = find_superseded(b, key, stamp);
+    if (!s)
+        return NULL;
+    struct handover *all = complete_replica(s);
+    uint64_t         seq = vector_seq(&b->journal.visible, all->after.stream);
+    if (seq > all->after.seq) /* the client may send any later message of this stream again, too */
+        all->after.seq = seq;
     if (is_clean)
         free_replica(&b->takeover, s);
     return all;
+}
+
+/* ---- across a restart of this broker ---- */
+
+void
+broker_visit_orphaned_replicas(const struct broker *b,
+                               void (*visit)(void *ctx, const struct orphaned_replica *r),
+                               void *ctx)
+{
+    const struct qos2_replica *s;
+    for (uint32_t at = 0; (s = pool_next(&b->takeover.replicas, &at));) {
+        const struct roster_member *sender = roster_member(&b->roster, s->from);
+        if (!sender || !list_is_empty(&s->taken) || link_of(b, s->from) < LINKS_MAX)
+            continue;
+        struct handover *what = complete_replica(s);
+        visit(ctx, &(struct orphaned_replica){s->key, sender->addr, what});
+        blob_drop(what);
+    }
+}
+
+void
+broker_restore_replica(struct broker *b, const struct orphaned_replica *r)
+{
+    struct takeover *t    = &b->takeover;
+    int              from = roster_find(&b->roster, &r->from);
+    if (from < 0 || map_find(&t->replica_by_key, r->key, has_key, &r->key))
+        return;
+    stamp_client(&b->clock, r->what->stamp);
+    add_replica(t, r->key, (uint8_t)from, r->what);
 }

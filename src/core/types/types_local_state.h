@@ -32,6 +32,9 @@ struct local_state {
 /* An encoded list of changes, as a reference-counted blob (base/blob.h). */
 struct local_state_list {
     size_t bytes; /* length of `at` */
+    /* `at` has no changes, but the new contents of the fallback file.  The store has set room aside
+     * for that file, and writes it even while it refuses commits. */
+    bool is_fallback;
     /* For each change: a byte for the kind, the lengths of key and body as varints, the key, the
      * body. */
     uint8_t at[];

@@ -159,7 +159,7 @@ struct client_replica {
     uint64_t key, serial; /* both come back in client_replica_ack */
     /* The handover is borrowed, and names its messages by their marks.  It replaces a peer's
      * replica of the client, unless that replica has a higher stamp; HANDOVER_NOTHING only deletes
-     * it. */
+     * it.  If that kind has a body, it deletes nothing, and the peer gets EFFECT_PEER_ENDS. */
     const struct handover *what;
     /* The replica's progress (session_copy.h) if its client has not connected since the broker's
      * start.  Otherwise 0, and the progress is that of the broker's disk. */
@@ -169,6 +169,12 @@ struct client_replica {
  * Key 0 means that a link has closed, and that no peer that can keep replicas is linked now. */
 struct client_replica_ack {
     uint64_t key, serial;
+};
+/* The replica of the client `key`, whose broker `from` is out of reach. */
+struct orphaned_replica {
+    uint64_t               key;
+    struct addr            from;
+    const struct handover *what;
 };
 
 #endif

@@ -211,6 +211,9 @@ carry_out(struct server *s, const struct effect *e)
     case EFFECT_SPARED:
         mqtt_server_on_replicated(s->mqtt, e->spared.key, e->spared.serial);
         return;
+    case EFFECT_PEER_ENDS:
+        mqtt_server_on_peer_ends(s->mqtt, e->peer_ends);
+        return;
     case EFFECT_GROUP:
         route_frame(s, &e->group.route.from, e->group.text);
         return;

@@ -241,6 +241,20 @@ server_restore_checkpoint(struct server *s, const struct frame_place *p)
     broker_restore_checkpoint(server_broker(s), p);
 }
 
+void
+server_visit_orphaned_replicas(const struct server *s,
+                               void (*visit)(void *ctx, const struct orphaned_replica *r),
+                               void *ctx)
+{
+    broker_visit_orphaned_replicas(server_broker(s), visit, ctx);
+}
+
+void
+server_restore_replica(struct server *s, const struct orphaned_replica *r)
+{
+    broker_restore_replica(server_broker(s), r);
+}
+
 /* ---- watched messages, and reading records ---- */
 
 /* Is this a QoS 2 publish, which its client may send again to another broker? */

@@ -85,12 +85,59 @@ a_damaged_note_counts_as_none(void **state)
     disk_close(&d);
 }
 
+static void
+assert_fallback(struct disk *d, struct str wanted)
+{
+    struct buf contents = {0};
+    store_read_fallback(d->s, &contents);
+    assert_true(str_eq(buf_str(&contents), wanted));
+    buf_fini(&contents);
+}
+
+static void
+replace_fallback_file(const struct disk *d, struct str bytes)
+{
+    char path[100];
+    snprintf(path, sizeof path, "%s/fallback", d->dir);
+    FILE *f = fopen(path, "w");
+    assert_non_null(f);
+    assert_int_equal(fwrite(bytes.p, 1, bytes.n, f), bytes.n);
+    assert_int_equal(fclose(f), 0);
+}
+
+/* Broken when shorter contents keep the end of longer ones, or a damaged length is believed. */
+static void
+the_fallback_file_has_its_last_contents(void **state)
+{
+    struct disk d;
+    (void)state;
+    disk_open(&d, false);
+    assert_fallback(&d, STR(""));
+    for (size_t bytes = 300000; bytes > 0; bytes /= 100) {
+        struct local_state_list *list = blob_new(sizeof *list + bytes);
+        struct commit_result     r;
+        list->bytes       = bytes;
+        list->is_fallback = true;
+        memset(list->at, (int)(bytes % 251), bytes);
+        disk_commit(&d, &(struct commit){.kind = COMMIT_NOTES, .notes = list}, 1, 1, &r);
+        assert_fallback(&d, (struct str){list->at, bytes});
+        blob_drop(list);
+    }
+    assert_notes(&d, "");
+    replace_fallback_file(&d, STR("\x09\0\0\0\0\0\0\0cut"));
+    assert_fallback(&d, STR("cut"));
+    replace_fallback_file(&d, STR("not a length, but text"));
+    assert_fallback(&d, STR(""));
+    disk_close(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_word_counts),
         cmocka_unit_test(a_damaged_note_counts_as_none),
+        cmocka_unit_test(the_fallback_file_has_its_last_contents),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@ from support import groups
 from support.cluster import Http, JsonSocket, free_ports, hearsay, pause, wait_for
 from support.disk import MiB, Shim, runs_as_root
 from support.load import Worker
+from support.mqtt import Wire
 from support.reloading import config_file, reload
 
 
@@ -101,6 +102,29 @@ def streams_of(broker, origin):
 
 
 # ---- full ------------------------------------------------------------------
+
+
+@pytest.mark.long
+@runs_as_root
+def test_a_clean_start_outlasts_a_disk_without_a_free_byte(cluster, small):
+    # Broken if the file that keeps the end of a session needs free space on a real file system.
+    def is_present(clean):
+        with Wire(broker) as wire:
+            return wire.connect(b"lamp", clean=clean) == (1, 0)
+
+    broker = small(free_ports(1)[0], 24 * MiB, "--disk-reserve", "6M").start()
+    assert not is_present(clean=False) and is_present(clean=False)
+    fallback = os.path.join(broker.data, "fallback")
+    wait_for(lambda: os.path.exists(fallback) and os.path.getsize(fallback) > MiB // 4, 5, "the saved session")
+    broker.disk.eat(leave=0)
+    wait_for(lambda: is_full(broker) and not takes(broker), 5, "a full disk")
+    if broker.disk.free() > 0:  # the broker has truncated its WAL
+        broker.disk.eat(leave=0)
+    assert not is_present(clean=True)
+    broker.stop()
+    broker.disk.give_back()
+    broker.start()
+    assert not is_present(clean=False)
 
 
 @pytest.mark.long

@@ -168,6 +168,19 @@ SCENARIO(a_move_after_a_stop_repeats_no_acknowledged_retained_message)
     expect_rest(board, B, "b2 b3 b4");
 }
 
+/* The replica in the memory of B is all that tells how far the client has come. */
+SCENARIO(restarts_of_the_last_peer_repeat_no_acknowledged_retained_message)
+{
+    struct actor *board = begin_two_subscriptions(2);
+    stop_broker(A);
+    for (int i = 0; i < 2; i++) {
+        stop_broker(B);
+        start_broker(B);
+        world_run_for(i == 0 ? 3000 : 15000);
+    }
+    expect_rest(board, B, "b2 b3 b4");
+}
+
 /* Without a message in flight, no peer would learn that retained messages are left. */
 SCENARIO(a_stop_between_two_retained_messages_loses_none)
 {

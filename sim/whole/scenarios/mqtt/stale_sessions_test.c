@@ -600,8 +600,6 @@ SCENARIO(a_delayed_publish_revives_no_session)
     reconnects(lamp, A, "present=0");
 }
 
-SCENARIOS_MAIN
-
 /* A full disk cannot store the end of a session, so its records are still at every broker. */
 static void
 check_clean_start_on_full_disk(uint32_t home, uint32_t next)
@@ -633,3 +631,58 @@ SCENARIO(a_clean_start_on_a_full_disk_ends_the_session_of_a_peer)
 {
     check_clean_start_on_full_disk(C, B);
 }
+
+/* The disk of A is still full when A goes down, so neither the log nor the rows have the end. */
+static void
+end_session_before_going_down(uint32_t brokers, bool subscribes_first, bool crashes)
+{
+    start_cluster(brokers);
+    disconnects(subscribes_first ? lamp_at(A, 3600) : connects(A, "client=lamp expiry=3600"));
+    world_run_for(2000);
+    disk_set_full(A, true);
+    expect_http(503, A, "POST /topics/u", "refused");
+    ends_session_at(A);
+    world_run_for(2000);
+    if (crashes)
+        machine_kill(A);
+    else
+        stop_broker(A);
+}
+
+static void
+check_that_restart_revives_nothing(bool subscribes_first, bool crashes)
+{
+    end_session_before_going_down(1, subscribes_first, crashes);
+    disk_set_full(A, false);
+    start_cluster(1);
+    struct actor *lamp = dials(A, "client=lamp expiry=3600");
+    receives(lamp, "CONNACK present=0");
+    disconnects(lamp);
+    stop_broker(A);
+    start_cluster(1);
+    reconnects(lamp, A, "present=1"); /* the end has not hit the next session */
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_outlasts_a_stop)
+{
+    check_that_restart_revives_nothing(true, false);
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_outlasts_a_crash)
+{
+    check_that_restart_revives_nothing(true, true);
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_ends_a_session_without_records)
+{
+    check_that_restart_revives_nothing(false, false);
+}
+
+SCENARIO(a_clean_start_on_a_full_disk_holds_while_its_broker_is_down)
+{
+    end_session_before_going_down(2, true, true);
+    world_run_for(15000);
+    receives(dials(B, "client=lamp expiry=3600"), "CONNACK present=0");
+}
+
+SCENARIOS_MAIN

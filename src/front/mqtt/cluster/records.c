@@ -15,6 +15,7 @@
 #include "front/cluster.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/snapshot.h"
+#include "front/mqtt/persist/fallback.h"
 #include "front/mqtt/persist/save.h"
 #include "front/render.h"
 
@@ -28,6 +29,7 @@ enum {
     RECENT_MS      = 5000, /* time for a deletion to reach the linked brokers */
     ENDED_IDS_KEPT = 4096, /* a clean-up forgets no ended id while there are no more than this */
     KEY_BYTES      = 5 + 3 * (DIGITS_HEX64 + 1),
+    END_LINE_BYTES = sizeof RECORD_ENDS_LINE + MQTT_SESSION_KEY_BYTES, /* with its newline */
 };
 
 /* ---- keys ---- */
@@ -90,6 +92,70 @@ save_deletion(struct mqtt_server *mqtt, size_t from)
     mqtt_save_deletion(mqtt, str_cut(buf_str(deletions), from, deletions->n - 1), false);
     mqtt_records_schedule(mqtt);
 }
+
+/* ---- ends that this disk cannot store ---- */
+
+/* Adds the ends of sessions among these header lines to `untold_ends`. */
+static void
+add_untold_ends(struct mqtt_server *mqtt, struct str lines)
+{
+    while (lines.n > 0 && server_has_others(mqtt->server)) {
+        struct str line = str_take_until(&lines, '\n');
+        if (str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
+            buf_sayf(&mqtt->records->untold_ends, "%.*s\n", STR_ARG(line));
+    }
+}
+
+/* Asks the linked peers to publish the ends that this broker's log does not take. */
+static void
+tell_ends(struct mqtt_server *mqtt)
+{
+    enum { FRAME_BYTES = 1024 * END_LINE_BYTES };
+    struct buf *untold = &mqtt->records->untold_ends;
+    if (mqtt->records->deletions.n == 0)
+        buf_clear_free(untold);
+    while (untold->n > 0 && !server_readiness(mqtt->server).accepts_publishes) {
+        const struct handover ends = {.kind = HANDOVER_NOTHING,
+                                      .body = str_cut(buf_str(untold), 0, FRAME_BYTES)};
+        uint64_t client = mqtt_key_client(str_cut(ends.body, STR(RECORD_ENDS_LINE).n, ends.body.n));
+        if (!server_send_qos2_replica(mqtt->server,
+                                      &(struct client_replica){client, .what = &ends}))
+            return; /* no peer is linked; the timer fires again while deletions wait */
+        buf_consume(untold, ends.body.n);
+    }
+}
+
+void
+mqtt_records_end(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
+{
+    struct buf *deletions = &mqtt->records->deletions;
+    size_t      from      = deletions->n;
+    buf_sayf(deletions, RECORD_ENDS_LINE MQTT_RECORDS "%016" PRIx64 "/%016" PRIx64 "\n", client,
+             id);
+    if (!mqtt_records_has_ended(mqtt, id)) {
+        add_untold_ends(mqtt, str_cut(buf_str(deletions), from, deletions->n));
+        mqtt_fallback_add_end(mqtt, client, id);
+    }
+    mqtt_records_remember_deletion(mqtt, client, id);
+    save_deletion(mqtt, from);
+}
+
+void
+mqtt_server_on_peer_ends(struct mqtt_server *mqtt, struct str lines)
+{
+    while (lines.n > 0) {
+        struct str line = str_take_until(&lines, '\n');
+        if (line.n + 1 != END_LINE_BYTES || !str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
+            continue;
+        struct str                 key = str_cut(line, STR(RECORD_ENDS_LINE).n, line.n);
+        const struct mqtt_session *own = mqtt_records_find_session(mqtt, key);
+        /* Only the peer's own record can tell whether a session that lives here came later. */
+        if ((!own || mqtt_is_lent(own)) && !mqtt_records_has_ended(mqtt, mqtt_key_id(key)))
+            mqtt_records_delete_session(mqtt, key);
+    }
+}
+
+/* ---- publishing ---- */
 
 void
 mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line)
@@ -247,7 +313,9 @@ mqtt_records_begin_slice(struct mqtt_server *mqtt)
     uint32_t *budget = refill_budget(mqtt);
     if (server_may_promise(mqtt->server) && !server_has_caught_up(mqtt->server))
         publish_ends(mqtt, budget);
-    return may_publish(mqtt) && publish_deletions(mqtt, budget) ? budget : NULL;
+    bool is_done = may_publish(mqtt) && publish_deletions(mqtt, budget);
+    tell_ends(mqtt);
+    return is_done ? budget : NULL;
 }
 
 void
@@ -372,12 +440,10 @@ mqtt_records_end_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->record_link);
-    if (!s->has_record && !s->has_outdated_record)
-        return;
-    size_t from = mqtt->records->deletions.n;
-    write_line(&mqtt->records->deletions, STR(RECORD_ENDS_LINE), s, STR(""));
-    mqtt_records_remember_deletion(mqtt, s->hash, s->id);
-    save_deletion(mqtt, from);
+    if (s->has_record || s->has_outdated_record)
+        mqtt_records_end(mqtt, s->hash, s->id);
+    else if (s->is_saved && !mqtt_is_lent(s) && !server_has_others(s->server))
+        mqtt_fallback_add_end(mqtt, s->hash, s->id);
 }
 
 void
@@ -474,10 +540,7 @@ mqtt_records_delete(struct mqtt_server *mqtt, struct str key)
 void
 mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
 {
-    size_t from = mqtt->records->deletions.n;
-    buf_sayf(&mqtt->records->deletions, RECORD_ENDS_LINE "%.*s\n", STR_ARG(key));
-    mqtt_records_remember_deletion(mqtt, mqtt_key_client(key), mqtt_key_id(key));
-    save_deletion(mqtt, from);
+    mqtt_records_end(mqtt, mqtt_key_client(key), mqtt_key_id(key));
 }
 
 /* ---- the start, and repairs after a full disk ---- */
@@ -570,6 +633,7 @@ static void
 republish_lost(struct mqtt_server *mqtt)
 {
     struct mqtt_records *p = mqtt->records;
+    add_untold_ends(mqtt, buf_str(&p->published));
     render(&p->deletions, buf_str(&p->published));
     buf_reset(&p->published);
     p->published_old_bytes = 0;
@@ -650,6 +714,7 @@ mqtt_records_fini(struct mqtt_server *mqtt)
 {
     buf_fini(&mqtt->records->deletions);
     buf_fini(&mqtt->records->published);
+    buf_fini(&mqtt->records->untold_ends);
     buf_fini(&mqtt->records->foreign_key);
     vector_fini(&mqtt->records->ends);
     map_fini(&mqtt->records->ended_ids);

@@ -27,7 +27,8 @@
  *
  * A deletion is published as a message without a body, whose header line names the key.  The
  * deletion of a session or subscription is also saved locally until it is safely in the log, so
- * that a restart does not lose it.
+ * that a restart does not lose it.  If the log takes nothing, the broker sends the ends of sessions
+ * to its linked peers, which publish them in its place.
  *
  * A function that "schedules" only queues the work and sets that timer.  Functions that publish at
  * once must not be called while the effects of core are being carried out.  They, and the timer,
@@ -49,9 +50,10 @@ struct mqtt_session;
 enum { RECENT_ENDS = 1024 };
 
 struct mqtt_records {
-    struct list due;       /* sessions with records that are missing or out of date */
-    struct buf  deletions; /* the header lines of the deletions that wait to be published */
-    struct buf  published; /* published deletions whose locally saved rows still exist */
+    struct list due;         /* sessions with records that are missing or out of date */
+    struct buf  deletions;   /* the header lines of the deletions that wait to be published */
+    struct buf  published;   /* published deletions whose locally saved rows still exist */
+    struct buf  untold_ends; /* the ends among `deletions` that no peer was asked to publish */
     /* The number of bytes at the start of `published` that the next clean-up drops.  In a clean-up,
      * mqtt_records_tick() drops the lines that were there at the previous one, and their rows. */
     size_t published_old_bytes;
@@ -143,8 +145,7 @@ void mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, u
  * function may also return true because of another client. */
 bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client);
 /* Appends a line "KEY LAMPORT" to `lines` for each of the client's sessions whose end the log has
- * not taken, or has lost.  LAMPORT is the present Lamport time, since the end will get a later one.
- */
+ * not taken, or has lost.  LAMPORT is the present Lamport time; the end will get a later one. */
 void mqtt_records_list_unstored_ends(const struct mqtt_server *mqtt, uint64_t client,
                                      struct buf *lines);
 /* Adds the message that has ended a session to `ends`. */
@@ -166,8 +167,10 @@ bool mqtt_records_flush_all(struct mqtt_server *mqtt);
  * broker, or while records are postponed. */
 void mqtt_records_expedite(struct mqtt_session *s);
 /* Schedules the end of the session record with the key "mqtt/CLIENT/ID", whichever broker wrote it.
- * The key is copied but not checked, so pass the key of a record that was read. */
+ * The key is not checked, so pass the key of a record that was read. */
 void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
+/* Does the same, given the CLIENT and the ID of that key. */
+void mqtt_records_end(struct mqtt_server *mqtt, uint64_t client, uint64_t id);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.
  * `line` is its header line without the newline, and is copied.  mqtt_records_on_caught_up()

@@ -5,6 +5,7 @@
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
+#include "front/mqtt/cluster/saved_replicas.h"
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/rival.h"
 #include "front/mqtt/control/takeover.h"
@@ -60,17 +61,20 @@ on_caught_up(void *ctx)
 
 /* ---- the stop ---- */
 
-/* Closes the windows of the clients that will resume elsewhere.  The other clients get messages up
- * to the end, because no broker will send them these messages later. */
+/* Closes the windows of the clients that will resume elsewhere, and saves the replicas of absent
+ * brokers.  The other clients get messages up to the end, because no broker will send them these
+ * messages later. */
 static void
-pause_delivery(struct mqtt_server *mqtt)
+begin_stop(struct mqtt_server *mqtt)
 {
-    if (mqtt->restart->has_paused_delivery)
+    if (mqtt->restart->has_begun_stop)
         return;
     SESSIONS_EACH (s, mqtt)
         if (s->conn && s->expiry_s > 0)
             mqtt_conn_of(s)->quota = mqtt_conn_of(s)->quota_max = 0;
-    mqtt->restart->has_paused_delivery = true;
+    if (!mqtt->claims)
+        mqtt_replicas_save(mqtt);
+    mqtt->restart->has_begun_stop = true;
 }
 
 static bool
@@ -79,7 +83,7 @@ is_idle(void *ctx)
     struct mqtt_server *mqtt = ctx;
     if (!server_has_others(mqtt->server) && !mqtt->claims)
         return true;
-    pause_delivery(mqtt);
+    begin_stop(mqtt);
     SESSIONS_EACH (s, mqtt)
         if (s->conn && s->expiry_s > 0 && s->flights.count > 0)
             return false;
@@ -126,7 +130,7 @@ hand_over(void *ctx)
     struct mqtt_server *mqtt = ctx;
     if (!server_has_others(mqtt->server) || !server_has_caught_up(mqtt->server))
         return true;
-    pause_delivery(mqtt);
+    begin_stop(mqtt);
     bool is_sent    = !awaits_peer(mqtt) && hand_over_round(mqtt);
     bool is_written = mqtt_records_flush_all(mqtt);
     return is_sent && is_written && !awaits_peer(mqtt);

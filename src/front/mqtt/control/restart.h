@@ -30,7 +30,7 @@ struct mqtt_restart {
      * acknowledgement. */
     uint64_t    awaited_serial;
     struct mono awaited_until;
-    bool        has_paused_delivery;
+    bool        has_begun_stop;
 };
 
 /* Initialises mqtt->restart, which must be zeroed, and registers its hook with the server. */

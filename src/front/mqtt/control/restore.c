@@ -12,6 +12,7 @@
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/saved_checkpoints.h"
+#include "front/mqtt/cluster/saved_replicas.h"
 #include "front/mqtt/control/claim.h"
 #include "front/mqtt/control/install.h"
 #include "front/mqtt/control/lifecycle.h"
@@ -137,6 +138,8 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
         mqtt->saver->received_lsn = mqtt_field_get(&body);
     if (kind == SAVED_CHECKPOINT)
         mqtt_checkpoints_restore(mqtt, name, body);
+    if (kind == SAVED_REPLICA)
+        mqtt_replicas_restore(mqtt, name, body);
     if (kind == SAVED_DELETION)
         mqtt_records_restore_deletion(mqtt, name);
     struct mqtt_session *s = kind == SAVED_SESSION || kind == SAVED_WILL || kind == SAVED_SEEN
@@ -228,13 +231,29 @@ start_session_timers(struct mqtt_session *s)
     mqtt_session_schedule(s, mono_min(s->will_at, s->ends_at));
 }
 
+/* Ends the sessions that the last process has ended while its disk was full. */
+static void
+end_sessions_again(struct mqtt_server *mqtt, struct str fallback)
+{
+    uint64_t client, id;
+    while (mqtt_fallback_next(&fallback, &client, &id)) {
+        struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
+        if (s && s->id == id) {
+            mqtt_shares_on_session_end(s);
+            mqtt_session_forget(s);
+        }
+        mqtt_records_end(mqtt, client, id);
+    }
+}
+
 void
-mqtt_server_finish_restore(struct mqtt_server *mqtt)
+mqtt_server_finish_restore(struct mqtt_server *mqtt, struct str fallback)
 {
     SESSIONS_EACH (s, mqtt)
         start_session_timers(s);
     mqtt_claims_init(mqtt);
     mqtt_shares_finish_restore(mqtt);
+    end_sessions_again(mqtt, fallback);
     mqtt_records_reconcile(mqtt);
     mqtt->start_stamp = server_stamp(mqtt->server);
     if (mqtt->sessions.count > 0)

@@ -344,6 +344,7 @@ take_batch(struct mqtt_saver *n)
     memcpy(list->at, buf_str(&n->next).p, n->next.n);
     buf_reset(&n->next);
     n->is_search_lsn_queued = false;
+    n->fallback.sent_bytes  = n->fallback.ends.n;
     n->compacted_bytes = n->deletion_bytes = 0;
     if (n->next.cap > NEXT_BYTES_MAX)
         buf_clear_free(&n->next);
@@ -378,6 +379,8 @@ mqtt_save_write_batch(struct mqtt_server *mqtt)
 void
 mqtt_save_write_last_batch(struct mqtt_server *mqtt)
 {
+    if (mqtt->saver->has_failed)
+        mqtt_fallback_write(mqtt);
     if (mqtt->saver->next.n > 0)
         server_save_state(mqtt->server, take_batch(mqtt->saver));
 }
@@ -643,12 +646,15 @@ mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
     n->has_failed   = err != ERR_OK;
     release_all(n);
     if (err != ERR_OK) {
+        mqtt_fallback_write(mqtt);
         release_unsaved(n);
         server_timer(mqtt->server, &n->timer, mono_after(now, MQTT_DISK_RETRY_MS));
         return;
     }
     blob_drop(n->sent);
     n->sent = NULL;
+    if (!mqtt->claims)
+        mqtt_fallback_on_saved(mqtt);
     if (had_failed)
         save_owed_releases(mqtt);
     if (!list_is_empty(&n->now))
@@ -680,6 +686,7 @@ mqtt_saver_fini(struct mqtt_server *mqtt)
     struct mqtt_saver *n = mqtt->saver;
     blob_drop(n->sent);
     buf_fini(&n->next);
+    buf_fini(&n->fallback.ends);
     buf_fini(&n->key);
     buf_fini(&n->body);
 }

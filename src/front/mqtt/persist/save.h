@@ -27,7 +27,7 @@
  * and the broker retries the batch every second.  Of the rows that wait meanwhile, it keeps only
  * the newest of each key (compact.h).  Only PUBCOMP still waits, and other output passes it.  It
  * allows the client to reuse an identifier, so after a restart with the old row, the broker would
- * drop an equal new message as a repeat.
+ * drop an equal new message as a repeat.  The ends of sessions still reach the disk (fallback.h).
  *
  * The mqtt_save_*() functions never write or block.  They queue rows, with copies of their
  * arguments, and a timer starts the batch. "Soon" below means within about 250 ms, and "at once"
@@ -38,6 +38,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "front/front.h"
+#include "front/mqtt/persist/fallback.h"
 
 struct mqtt_server;
 struct mqtt_session;
@@ -66,6 +67,7 @@ enum {
     SAVED_BEST_STATE   = 's', /* a hash, without the zero byte: a device's state (wills/states.h) */
     SAVED_DELETION     = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
     SAVED_CHECKPOINT   = 'c', /* a slot: a peer's checkpoint (cluster/saved_checkpoints.h) */
+    SAVED_REPLICA      = 'r', /* a client's hash: a peer's replica (cluster/saved_replicas.h) */
 };
 
 struct mqtt_saver {
@@ -85,7 +87,8 @@ struct mqtt_saver {
     struct mono received_at; /* time of the last QoS 2 publish */
     struct mono later_at;    /* time at which the list `later` is due */
     struct mono lazy_at; /* the same for `lazy` and for checkpoints, if no commit comes earlier */
-    struct loop_timer timer;
+    struct loop_timer    timer;
+    struct mqtt_fallback fallback;
     /* `has_failed`: the disk refused the last batch.  `is_stopping`: the broker is stopping, and
      * writes its last batch. */
     bool has_failed, is_stopping;
