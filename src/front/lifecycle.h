@@ -13,8 +13,9 @@
  *   HAND_OVER  The modules publish what other brokers have to know.  The phase ends when all of
  *              them are done, or after STOP_HAND_OVER_MS.
  *   REPLICATE  The broker waits until all that it has published is on its disk, and on the disk of
- *              every linked peer.  It gives up after STOP_COPIES_MS.  If its own disk took longer,
- *              up to STOP_HAND_OVER_MS, the peers get another STOP_REPLICATE_MS.
+ *              every linked peer, and until the peers have its deletions.  It gives up after
+ *              STOP_COPIES_MS.  If its own disk took longer, up to STOP_HAND_OVER_MS, the peers get
+ *              another STOP_REPLICATE_MS.
  *   GOODBYE    The broker tells its peers that it leaves, and closes all connections.  Only from
  *              here on does server_publish_own() return REFUSED.  The loop ends after STOP_MS at
  *              the latest.

@@ -69,6 +69,8 @@ void deleting_on_rows(struct server *s, const struct commit *c, enum err err);
 void deleting_report(struct server *s);
 /* Returns OK, or the REFUSED or STALE of server_start_deletion(). */
 enum err deleting_check_members(const struct server *s, enum deletion_kind kind);
+/* Returns true if a member in reach has not reported yet that it has the same deletions. */
+bool deleting_awaits_peer(const struct server *s);
 /* Returns true if all members have erased the messages of all deletions, and know retirements. */
 bool deleting_may_retire(const struct server *s);
 void deleting_on_frame(struct server *s, const struct addr *from, struct str text);

@@ -171,6 +171,16 @@ embedded_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
 }
 
 bool
+deleting_awaits_peer(const struct server *s)
+{
+    struct erasure member[MEMBERS_MAX];
+    for (uint32_t i = embedded_erasures(s, member); i-- > 0;)
+        if (member[i].state == ERASURE_PENDING)
+            return true;
+    return false;
+}
+
+bool
 deleting_may_retire(const struct server *s)
 {
     struct erasure member[MEMBERS_MAX];

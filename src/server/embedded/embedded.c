@@ -148,7 +148,7 @@ next_deadline(const struct server *s)
 }
 
 /* It is enough that the last message is visible at the peers.  If a publisher has waited for it,
- * that means that it is on their disks. */
+ * that means that it is on their disks.  Deletions are not in the log, and count separately. */
 static enum publish_progress
 find_progress(const struct server *s)
 {
@@ -160,7 +160,7 @@ find_progress(const struct server *s)
     for (uint32_t slot = 0; own && slot < MEMBERS_MAX; slot++)
         if (linked >> slot & 1 && own->known[slot] < e->last_stored.seq)
             return PUBLISHES_STORED;
-    return PUBLISHES_REPLICATED;
+    return deleting_awaits_peer(s) ? PUBLISHES_STORED : PUBLISHES_REPLICATED;
 }
 
 static void

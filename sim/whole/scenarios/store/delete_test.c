@@ -363,4 +363,17 @@ SCENARIO(a_deletion_does_not_wait_for_a_peer_that_hangs)
     expect_http(404, C, "GET /latest/t/1", "");
 }
 
+/* A deletion is not in the log, so a stop that waits only for the log would take it along. */
+SCENARIO(a_broker_that_stops_passes_its_last_deletion_on)
+{
+    start_cluster(2);
+    post(A, "a", SECRET);
+    world_run_for(2000);
+    net_delay(A, B, 100);
+    expect_http(200, A, "DELETE /topics/a", "");
+    stop_broker(A);
+    world_run_for(1000);
+    expect_text(history(B), "");
+}
+
 SCENARIOS_MAIN
