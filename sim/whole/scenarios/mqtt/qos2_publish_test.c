@@ -512,6 +512,20 @@ SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
     expect_text(stored(A, "t"), "x");
 }
 
+/* The stale session wins at its own broker, which has only the lent fork's word for the publish. */
+SCENARIO(a_publish_is_stored_once_at_the_broker_of_a_stale_session)
+{
+    struct actor *meter = move_to_b_while_a_is_down();
+    publishes(meter, "topic=other payload=y qos=2");
+    return_to_a_while_b_is_down(meter);
+    publish_without_answer(meter);
+    vanishes(meter);
+    start_broker(B);
+    await_cluster();
+    repeats_publish(meter, B, "present=1");
+    expect_text(stored(B, "t"), "x");
+}
+
 /* The stale session still waits for PUBREL with the same identifier.  Its digest would replace that
  * of the later publish. */
 SCENARIO(a_stale_session_that_wins_does_not_hide_a_reused_identifier)

@@ -564,6 +564,13 @@ mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit)
 }
 
 void
+mqtt_dedup_on_losing_image(struct mqtt_session *s, const struct session_image *image)
+{
+    if (s && image->lineage.stamp[0] != 0 && !may_descend_from(s->lineage, image->lineage.stamp[0]))
+        mqtt_dedup_limit_stamp(s, image->dedup_stamp);
+}
+
+void
 mqtt_dedup_free_unknown_ids(struct mqtt_session *s)
 {
     for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)

@@ -38,7 +38,8 @@
  * A dedup_stamp says nothing about the publishes in another fork of the session, and stamps cannot
  * tell a fork from a continuation.  So a broker that gives up a fork with unfinished publishes adds
  * that connection to the session's "lineage", which travels in rows and handovers.  If the session
- * comes back without the entry, the broker lowers its dedup_stamp to that of the local copy.
+ * comes back without the entry, the broker lowers its dedup_stamp to that of the local copy.  So
+ * does a broker whose own session lacks the entry, and wins against the handover of that fork.
  *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
@@ -164,6 +165,8 @@ void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
 uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s, const struct session_image *image);
 /* Applies that limit to the new session, which may be NULL too. */
 void mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit);
+/* Applies the same rule if the local session `s`, which may be NULL, wins against `image`. */
+void mqtt_dedup_on_losing_image(struct mqtt_session *s, const struct session_image *image);
 /* For a session that came from a copy: frees each identifier whose message this broker does not
  * know, so that the message is stored if the client sends it again. */
 void mqtt_dedup_free_unknown_ids(struct mqtt_session *s);

@@ -465,7 +465,8 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
     /* The other broker may hand a session over before it has heard of its end, which has removed
      * the subscriptions.  Only another session's records could supply them. */
     has_image &= !mqtt_records_has_ended(mqtt, image.id) || find_newest_record(taken->records).row;
-    if (has_image && is_best(own, mqtt->server, taken->session, &image, &record)) {
+    bool image_wins = has_image && is_best(own, mqtt->server, taken->session, &image, &record);
+    if (image_wins) {
         is_sure = adopt_handover(c, own, taken, &image, &record) && is_complete;
         if (!is_complete && has_served_since(mqtt->server, &record, image.stamp))
             mqtt_dedup_limit_stamp(mqtt_session_find(mqtt, client), image.stamp);
@@ -476,6 +477,8 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
     } else if (!own || !revive_lent(c, own, taken)) {
         rebuild_from_records(c, client, own, taken);
     }
+    if (has_image && !image_wins)
+        mqtt_dedup_on_losing_image(mqtt_session_find(mqtt, client), &image);
     image_fini(&image);
     struct mqtt_session *fork = is_sure ? NULL : mqtt_session_find(mqtt, client);
     /* A peer that cannot store writes no record of the client's visit (rival.h). */
