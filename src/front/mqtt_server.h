@@ -164,8 +164,10 @@ void mqtt_server_join_commit(struct mqtt_server *mqtt);
 void mqtt_server_save_all(struct mqtt_server *mqtt);
 
 /* Reports that the record of a session was written or has ended, so that the MQTT server notices a
- * stale copy of that session (front/mqtt/control/rival.h). */
-void mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r);
+ * stale copy of that session (front/mqtt/control/rival.h).  `is_repeat` says that the log has
+ * brought the record before, and a comparison of records has now sent it again. */
+void mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r,
+                                   bool is_repeat);
 
 /* Reports that a will's record was written or, if its body is empty, deleted.  The MQTT server thus
  * learns of later connections of its clients, and of wills that other brokers have resolved

@@ -344,12 +344,12 @@ server_add_state_rows(struct server *s, const struct batch *b, struct local_stat
 }
 
 static void
-dispatch_record(struct server *s, const struct record *r, struct str headers)
+dispatch_record(struct server *s, const struct record *r, struct str headers, bool is_repeat)
 {
     if (str_starts(r->key, STR(MQTT_SHARES)))
         mqtt_server_on_share_record(s->mqtt, r);
     else if (str_starts(r->key, STR(MQTT_RECORDS)))
-        mqtt_server_on_session_record(s->mqtt, r);
+        mqtt_server_on_session_record(s->mqtt, r, is_repeat);
     else if (str_starts(r->key, STR(MQTT_WILLS)))
         mqtt_server_on_will_record(s->mqtt, r, headers);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
@@ -391,10 +391,13 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         r.wall    = b->wall;
         r.body    = b->msg[i].body;
         r.origin  = st ? st->origin : STR("");
-        dispatch_record(s, &r, b->msg[i].headers);
+        dispatch_record(s, &r, b->msg[i].headers, false);
     }
-    for (uint32_t i = 0; c->kind == COMMIT_RECORDS && i < c->records->rows; i++)
-        dispatch_record(s, &c->records->row[i], STR(""));
+    for (uint32_t i = 0; c->kind == COMMIT_RECORDS && i < c->records->rows; i++) {
+        const struct record *r = &c->records->row[i];
+        dispatch_record(s, r, STR(""),
+                        vector_has(server_vector(s), r->mark) && !server_has_removed(s, r->mark));
+    }
 }
 
 struct records_job {

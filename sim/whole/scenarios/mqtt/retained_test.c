@@ -181,6 +181,45 @@ SCENARIO(restarts_of_the_last_peer_repeat_no_acknowledged_retained_message)
     expect_rest(board, B, "b2 b3 b4");
 }
 
+/* The session forks at B while A is down, but A serves the client nothing in that time. */
+static struct actor *
+move_to_b_while_a_restarts(void)
+{
+    start_cluster(2);
+    retain_states("a", 3);
+    struct actor *board = connects(A, "client=board expiry=3600");
+    subscribes(board, "filter=a/# qos=1");
+    acknowledges(board, true);
+    world_run_for(1000);
+    forgets_payloads(board);
+    stop_broker(A);
+    world_run_for(1000);
+    expect_rest(board, B, "");
+    return board;
+}
+
+/* The brokers compare their records, and B would take the last one of A for news of a rival. */
+SCENARIO(a_return_to_a_restarted_broker_repeats_no_retained_message)
+{
+    struct actor *board = move_to_b_while_a_restarts();
+    disconnects(board);
+    start_broker(A);
+    world_run_for(5000);
+    expect_rest(board, A, "");
+}
+
+SCENARIO(a_rolling_restart_repeats_no_retained_message)
+{
+    struct actor *board = move_to_b_while_a_restarts();
+    for (uint32_t i = 0; i < 3; i++) {
+        uint32_t up = i % 2 ? B : A, down = i % 2 ? A : B;
+        start_broker(up);
+        world_run_for(5000);
+        stop_broker(down);
+        expect_rest(board, up, "");
+    }
+}
+
 /* Without a message in flight, no peer would learn that retained messages are left. */
 SCENARIO(a_stop_between_two_retained_messages_loses_none)
 {

@@ -69,7 +69,7 @@ report_old_disk(struct mqtt_session *s, uint64_t lamport, bool has_ended)
 }
 
 void
-mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
+mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r, bool is_repeat)
 {
     struct mqtt_session *s      = mqtt_records_find_session(mqtt, r->key);
     bool                 is_own = str_eq(r->origin, server_origin(mqtt->server));
@@ -88,7 +88,8 @@ mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
         report_record(s, r, NULL);
     } else if (image_get_record(r, &theirs)) {
         report_record(s, r, &theirs);
-        repeat_retained(s, r, &theirs);
+        if (!is_repeat)
+            repeat_retained(s, r, &theirs);
     }
 }
 
