@@ -83,8 +83,8 @@ struct client_connected {
     bool               is_clean; /* the brokers that are asked end the client's session */
     bool               is_here;  /* the client has another connection here, so no broker is asked */
     struct client_user user;
-    /* The store has sessions of other brokers, so core runs a take even if the cluster has no other
-     * member. */
+    /* The store has sessions that only its records tell of, so core runs a take even if the cluster
+     * has no other member. */
     bool has_foreign_sessions;
 };
 

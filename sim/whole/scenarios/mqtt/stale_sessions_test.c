@@ -685,4 +685,29 @@ SCENARIO(a_clean_start_on_a_full_disk_holds_while_its_broker_is_down)
     receives(dials(B, "client=lamp expiry=3600"), "CONNACK present=0");
 }
 
+/* When the disk has room again, a crash may leave a session's record without its rows.  A lone
+ * broker would not read that record at a Clean Start, and a later peer would resume it. */
+SCENARIO(a_clean_start_at_a_lone_broker_ends_a_record_without_a_session)
+{
+    enum { ROUNDS = 10 };
+    start_cluster(1);
+    for (uint32_t i = 0; i < ROUNDS; i++) {
+        disk_set_full(A, true);
+        expect_http(503, A, "POST /topics/u", "refused");
+        world_run_for(100 * i);
+        subscribes(connects(A, "client=lamp%u expiry=3600", i), "filter=t qos=1");
+        world_run_for(2000);
+        disk_set_full(A, false);
+        machine_kill_at(A, KILL_AFTER_SYNC, 2 + i % 2, false);
+        expect_within(PATIENCE_MS, machine_state(A) != MACHINE_RUNNING);
+        start_cluster(1);
+        disconnects(connects(A, "client=lamp%u clean", i));
+        world_run_for(2000);
+    }
+    start_broker(B);
+    await_cluster();
+    for (uint32_t i = 0; i < ROUNDS; i++)
+        receives(dials(A, "client=lamp%u expiry=3600", i), "CONNACK present=0");
+}
+
 SCENARIOS_MAIN

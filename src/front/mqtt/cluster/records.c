@@ -695,8 +695,13 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
                 mqtt_records_update(s);
         }
     }
-    for (char *key; (key = map_next(&mqtt->records->found, &at));)
+    for (char *key; (key = map_next(&mqtt->records->found, &at));) {
+        const struct str text = str_of(key);
+        mqtt->records->has_foreign_sessions |= text.n == MQTT_SESSION_KEY_BYTES &&
+                                               !mqtt_records_find_session(mqtt, text) &&
+                                               !mqtt_records_has_ended(mqtt, mqtt_key_id(text));
         mem_free(key);
+    }
     map_fini(&mqtt->records->found);
 }
 

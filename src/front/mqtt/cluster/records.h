@@ -64,8 +64,9 @@ struct mqtt_records {
     /* While the broker starts and reads its records: the key of the most recent session record, if
      * another broker wrote it.  The subscription records that follow it are left out of `found`. */
     struct buf foreign_key;
-    /* The store has, or had since the start, a session record of another broker.  The session's
-     * client may come here when that broker is no longer a member, or is not known yet. */
+    /* The store has, or had since the start, a session record of another broker, or one without a
+     * session.  Its client may come here when that broker is no longer a member, or is not known
+     * yet, so even a lone broker has to read the records at a CONNECT. */
     bool              has_foreign_sessions;
     struct loop_timer timer;
     struct mono       refill_at; /* time at which `budget` is refilled */
