@@ -711,9 +711,13 @@ send_served(struct conn *c, const struct frame *frame)
         return send_long(c, frame, &(struct large_body){.bytes = l->msg.body, .blob = l->blob},
                          SEND_PULLED);
     buf_init(&bytes, FRAME_BYTES_MAX);
-    bool is_sound = wire_encode(&bytes, frame) == ERR_OK;
+    bool is_sound  = wire_encode(&bytes, frame) == ERR_OK;
+    bool is_answer = frame->kind == FRAME_GIVE && frame->give.what.kind == HANDOVER_NOTHING;
     if (is_sound)
-        queue(c, buf_str(&bytes), frame->kind == FRAME_GROUP ? SEND_GROUP : SEND_PULLED);
+        queue(c, buf_str(&bytes),
+              is_answer                    ? SEND_ANSWER
+              : frame->kind == FRAME_GROUP ? SEND_GROUP
+                                           : SEND_PULLED);
     buf_fini(&bytes);
     return is_sound;
 }

@@ -6,7 +6,7 @@
 #include "codec/parts.h"
 
 struct item {
-    struct list      in_queue, in_groups;
+    struct list      in_queue, in_urgent;
     void            *frame; /* the encoded frame: a blob, with one reference */
     struct str       body;  /* a large body that follows the frame, or empty */
     void            *blob;  /* the blob that holds `body`, with one reference; or NULL */
@@ -19,6 +19,7 @@ peer_queue_init(struct peer_queue *q)
     *q = (struct peer_queue){0};
     list_init(&q->items);
     list_init(&q->group_items);
+    list_init(&q->answer_items);
 }
 
 static struct parts_frame
@@ -37,7 +38,7 @@ static void
 drop_item(struct item *it)
 {
     list_remove(&it->in_queue);
-    list_remove(&it->in_groups);
+    list_remove(&it->in_urgent);
     blob_drop(it->frame);
     blob_drop(it->blob);
     mem_free(it);
@@ -62,9 +63,9 @@ add_item(struct peer_queue *q, struct item with)
     if (it->blob)
         blob_keep(it->blob);
     list_push_back(&q->items, &it->in_queue);
-    list_init(&it->in_groups);
-    if (it->why == SEND_GROUP)
-        list_push_back(&q->group_items, &it->in_groups);
+    list_init(&it->in_urgent);
+    if (it->why == SEND_GROUP || it->why == SEND_ANSWER)
+        list_push_back(it->why == SEND_GROUP ? &q->group_items : &q->answer_items, &it->in_urgent);
     struct parts_frame f = frame_of(it);
     q->bytes += bytes_of(&f);
 }
@@ -88,8 +89,10 @@ peer_queue_take(struct peer_queue *q, size_t slice_bytes, struct buf *out)
 {
     if (list_is_empty(&q->items))
         return false;
-    if (q->prefers_groups && q->at == 0 && !list_is_empty(&q->group_items))
-        list_move_front(&q->items, &LIST_OF(q->group_items.next, struct item, in_groups)->in_queue);
+    struct list *urgent =
+        q->prefers_groups && !list_is_empty(&q->group_items) ? &q->group_items : &q->answer_items;
+    if (q->at == 0 && !list_is_empty(urgent))
+        list_move_front(&q->items, &LIST_OF(urgent->next, struct item, in_urgent)->in_queue);
     struct item       *it     = LIST_OF(q->items.next, struct item, in_queue);
     struct parts_frame f      = frame_of(it);
     size_t             before = q->at;

@@ -17,17 +17,20 @@
 
 /* The reason for sending a frame. With SEND_PUSH, this broker sends new messages unasked. With
  * SEND_PULLED, the peer has asked for messages that it lacks; this reason also serves for all data
- * frames other than PUSH, LIVE and GROUP. With SEND_LIVE, the messages are live, that is, not
- * stored. SEND_GROUP is for GROUP frames, with which the brokers divide their work. Frames with the
- * same reason are withdrawn together. */
-enum send_reason { SEND_PUSH, SEND_PULLED, SEND_LIVE, SEND_GROUP };
+ * frames that have no reason of their own. With SEND_LIVE, the messages are live, that is, not
+ * stored. SEND_GROUP is for GROUP frames, with which the brokers divide their work. SEND_ANSWER is
+ * for a GIVE without a session. It overtakes all frames that have not begun to leave, or the peer
+ * would give up on this broker, and send its client's will again. Frames with the same reason are
+ * withdrawn together. */
+enum send_reason { SEND_PUSH, SEND_PULLED, SEND_LIVE, SEND_GROUP, SEND_ANSWER };
 
 struct peer_queue {
     struct list items;
-    struct list group_items; /* those of them with SEND_GROUP */
-    size_t      bytes;       /* bytes that remain to be sent */
-    size_t      at;          /* payload bytes of the first frame that have already left in slices */
-    bool        slices;      /* the peer understands PART; the owner of the queue sets this */
+    struct list group_items;  /* those of them with SEND_GROUP */
+    struct list answer_items; /* and those with SEND_ANSWER */
+    size_t      bytes;        /* bytes that remain to be sent */
+    size_t      at;     /* payload bytes of the first frame that have already left in slices */
+    bool        slices; /* the peer understands PART; the owner of the queue sets this */
     /* Frames with SEND_GROUP overtake all others that have not begun to leave.  A link sets this
      * flag while its peer is behind.  The peer needs those frames to give its work back. */
     bool prefers_groups;

@@ -311,4 +311,19 @@ SCENARIO(a_broker_that_is_catching_up_makes_no_lasting_session)
     reconnects(unknown, B, "present=0");
 }
 
+/* The answer of A would wait behind the backlog, and B would send the will again from its record.
+ */
+SCENARIO(a_backlog_on_the_link_repeats_no_will)
+{
+    start_cluster(2);
+    connects(A, "client=lamp clean " WILL);
+    world_run_for(2000);
+    net_narrow(A, B, 100000);
+    for (int i = 0; i < 100; i++)
+        post(A, text_of("%02500d", i));
+    connects(B, "client=lamp clean");
+    world_run_for(10000);
+    expect_text(stored(B, "state"), "offline");
+}
+
 SCENARIOS_MAIN
