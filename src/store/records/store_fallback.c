@@ -38,8 +38,8 @@ fallback_write(struct store *s, struct str contents)
     char                 path[PATH_MAX];
     make_path(s, path);
     bool is_new = portable_file_bytes(path) < RESERVED_BYTES;
-    int  fd     = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, STORE_FILE_MODE);
-    bool is_ok  = fd >= 0 && write_all(fd, (struct str){(const uint8_t *)&length, sizeof length}) &&
+    int  fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, STORE_FILE_MODE);
+    bool is_ok = fd >= 0 && write_all(fd, (struct str){(const uint8_t *)&length, sizeof length}) &&
                  write_all(fd, contents);
     for (size_t at = contents.n; is_ok && is_new && at < RESERVED_BYTES; at += sizeof zeros)
         is_ok = write_all(fd, (struct str){zeros, sizeof zeros});
@@ -48,29 +48,42 @@ fallback_write(struct store *s, struct str contents)
         is_ok &= fsync(fd) == 0;
     if (!is_ok && contents.n > 0)
         tracef(TRACE_WARN,
-               "store: cannot write %s: %s. Free some space before you restart the broker, or MQTT "
-               "sessions that have ended may return",
+               "store: cannot write %s: %s. Do not restart the broker until the disk takes "
+               "writes again, or MQTT sessions that have ended may return",
                path, strerror(errno));
     if (fd >= 0)
         close(fd);
 }
 
+/* Returns false if the file is damaged or cut short.  It is empty if a full disk took nothing. */
+static bool
+read_contents(int fd, struct buf *contents)
+{
+    uint8_t  block[BLOCK_BYTES];
+    uint64_t length = 0;
+    ssize_t  count  = read(fd, &length, sizeof length);
+    if (count != sizeof length || le64toh(length) > CONTENTS_BYTES_MAX)
+        return count == 0;
+    for (size_t left = (size_t)le64toh(length); left > 0; left -= (size_t)count) {
+        count = read(fd, block, left < sizeof block ? left : sizeof block);
+        if (count <= 0)
+            return false;
+        CHECK(buf_add(contents, (struct str){block, (size_t)count}) == ERR_OK);
+    }
+    return true;
+}
+
 void
 store_read_fallback(const struct store *s, struct buf *contents)
 {
-    uint8_t  block[BLOCK_BYTES];
-    uint64_t length;
-    char     path[PATH_MAX];
+    char path[PATH_MAX];
     make_path(s, path);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    if (fd < 0)
-        return;
-    bool     has_length = read(fd, &length, sizeof length) == sizeof length;
-    uint64_t left       = has_length && le64toh(length) <= CONTENTS_BYTES_MAX ? le64toh(length) : 0;
-    for (ssize_t count;
-         left > 0 &&
-         (count = read(fd, block, left < sizeof block ? (size_t)left : sizeof block)) > 0;
-         left -= (uint64_t)count)
-        CHECK(buf_add(contents, (struct str){block, (size_t)count}) == ERR_OK);
-    close(fd);
+    if (fd < 0 ? errno != ENOENT : !read_contents(fd, contents))
+        tracef(TRACE_WARN,
+               "store: cannot read all of %s, so MQTT sessions that ended while the disk was full "
+               "may return. If the next start says so again, remove the file",
+               path);
+    if (fd >= 0)
+        close(fd);
 }
