@@ -499,7 +499,8 @@ SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won_and_another_repe
 
 /* The stale session would also win if the client had left its connection open, so that the broker
  * yields the session only when the client returns. */
-SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
+static void
+check_repeat_after_open_connection(uint32_t broker)
 {
     struct actor *meter = move_to_b_while_a_is_down();
     publishes(meter, "topic=other payload=y qos=2");
@@ -508,22 +509,19 @@ SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
     vanishes(meter);
     start_broker(B);
     await_cluster();
-    repeats_publish(meter, A, "present=1");
-    expect_text(stored(A, "t"), "x");
+    repeats_publish(meter, broker, "present=1");
+    expect_text(stored(broker, "t"), "x");
 }
 
-/* The stale session wins at its own broker, which has only the lent fork's word for the publish. */
+SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
+{
+    check_repeat_after_open_connection(A);
+}
+
+/* The stale session wins at its own broker, which learns of the publish only from the handover. */
 SCENARIO(a_publish_is_stored_once_at_the_broker_of_a_stale_session)
 {
-    struct actor *meter = move_to_b_while_a_is_down();
-    publishes(meter, "topic=other payload=y qos=2");
-    return_to_a_while_b_is_down(meter);
-    publish_without_answer(meter);
-    vanishes(meter);
-    start_broker(B);
-    await_cluster();
-    repeats_publish(meter, B, "present=1");
-    expect_text(stored(B, "t"), "x");
+    check_repeat_after_open_connection(B);
 }
 
 /* The stale session still waits for PUBREL with the same identifier.  Its digest would replace that
