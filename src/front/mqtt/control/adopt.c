@@ -365,30 +365,15 @@ revive_lent(struct conn *c, struct mqtt_session *own, const struct taken *taken)
     return is_usable;
 }
 
-/* Copies the rows, except those of sessions whose end has not reached this disk yet.  The caller
- * frees the result's `row`. */
-static struct record_set
-leave_out_ended(const struct mqtt_server *mqtt, const struct record_set *records)
-{
-    uint32_t          count = records ? records->rows : 0;
-    struct record    *rows  = mem_new((count + 1) * sizeof *rows);
-    struct record_set left  = {.row = rows};
-    for (uint32_t i = 0; i < count; i++)
-        if (!mqtt_records_has_ended(mqtt, mqtt_key_id(records->row[i].key)))
-            rows[left.rows++] = records->row[i];
-    return left;
-}
-
 /* Replaces `own`, which may be NULL, with a session from the records alone.  The client is left
  * without a session if there is no record, or it has expired, or its position is unknown. */
 static void
 rebuild_from_records(struct conn *c, struct str client, struct mqtt_session *own,
                      const struct taken *taken)
 {
-    struct mqtt_server     *mqtt    = mqtt_server_of(c);
-    const struct record_set records = leave_out_ended(mqtt, taken->records);
-    struct found_record     record  = find_newest_record(&records);
-    struct session_image   *image   = &record.image;
+    struct mqtt_server   *mqtt   = mqtt_server_of(c);
+    struct found_record   record = find_newest_record(taken->records);
+    struct session_image *image  = &record.image;
     bool is_usable = find_position(mqtt->server, &record, &image->seen, &image->seen_stamp) &&
                      is_alive(mqtt->server, &record);
     struct mqtt_session *s = replace_copy(mqtt, is_usable ? client : STR(""), own);
@@ -399,12 +384,11 @@ rebuild_from_records(struct conn *c, struct str client, struct mqtt_session *own
         image->flags |= SESSION_DEDUP_INHERITED;
         mqtt_install_image(s, image);
         resume_at(s, image);
-        add_subscriptions(c, s, &records, false);
+        add_subscriptions(c, s, taken->records, false);
         request_owed_retained(s, &record);
         settle_in(s, taken);
     }
     image_fini(image);
-    mem_free((void *)(uintptr_t)records.row);
 }
 
 /* ---- choosing the source ---- */
