@@ -89,7 +89,7 @@ void mqtt_server_free(struct mqtt_server *mqtt);
 
 /* Asks the server to write changes of local state in one commit.  Takes over one reference to
  * `list`.  The server reports the result later, with mqtt_server_on_saved().  The engine
- * `jetstream` writes nothing, and reports OK.  A list with `is_fallback` gets no report. */
+ * `jetstream` writes nothing, and reports OK.  A list for the fallback file gets no report. */
 void server_save_state(struct server *s, struct local_state_list *list);
 
 /* Reports the result of server_save_state().  The MQTT server then sends the packets that it has
@@ -150,9 +150,8 @@ void mqtt_server_restore_will_record(struct mqtt_server *mqtt, const struct reco
 
 /* Called last and always, even if reading the disk failed or the engine restores nothing.  Starts
  * the timers of the restored sessions.  If a restored session or subscription needs a record and
- * mqtt_server_restore_record() has seen none, this schedules that record to be published.
- * `fallback` has the contents of the fallback file (front/mqtt/persist/fallback.h), if any. */
-void mqtt_server_finish_restore(struct mqtt_server *mqtt, struct str fallback);
+ * mqtt_server_restore_record() has seen none, this schedules that record to be published. */
+void mqtt_server_finish_restore(struct mqtt_server *mqtt);
 
 /* ---- events while the broker runs and stops ---- */
 
@@ -229,7 +228,7 @@ void mqtt_server_on_will_frame(struct mqtt_server *mqtt, const struct addr *from
  * that could hold replicas, and all clients stop waiting for one. */
 void mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64_t serial);
 /* Another broker has ended sessions, and its disk cannot store that.  `lines` is borrowed, and has
- * the header line of each end (front/mqtt/cluster/records.h).  This broker schedules these ends, so
+ * the header line of each end (front/mqtt/cluster/records.h).  This broker keeps these ends, so
  * that the sessions stay ended if the other broker goes down. */
 void mqtt_server_on_peer_ends(struct mqtt_server *mqtt, struct str lines);
 

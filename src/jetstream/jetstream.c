@@ -565,7 +565,7 @@ open_engine(struct server *s, struct buf *problem)
                                                                  .message       = on_message,
                                                                  .ctx           = js});
     loop_timer_set(s->loop, &js->tick, js_now(js));
-    mqtt_server_finish_restore(s->mqtt, STR(""));
+    mqtt_server_finish_restore(s->mqtt);
     return ERR_OK;
 }
 

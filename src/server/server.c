@@ -555,10 +555,7 @@ recall_sessions(struct server *s)
                "not all MQTT sessions could be read from the disk: %s. Check the disk; clients "
                "whose sessions are lost have to subscribe again",
                err_text(e));
-    struct buf fallback = {0};
-    store_read_fallback(s->embedded->store, &fallback);
-    mqtt_server_finish_restore(s->mqtt, buf_str(&fallback));
-    buf_fini(&fallback);
+    mqtt_server_finish_restore(s->mqtt);
 }
 
 /* Did the previous process know another member, although the new roster has none? */

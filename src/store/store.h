@@ -172,12 +172,10 @@ typedef void      store_record_auditor(void *ctx, const struct record *r, bool i
 MUST_USE enum err store_promises_audit(struct store *s, struct str prefix,
                                        store_record_auditor *visit, void *ctx);
 
-/* The notes that commits wrote, by key, without damaged ones.  Only before the store's thread runs,
- * like the next two. */
+/* The notes that commits wrote, by key, without damaged ones, and then those of the fallback file.
+ * Only before the store's thread runs, like the next one. */
 typedef void      store_note_visitor(void *ctx, struct str key, struct str body);
 MUST_USE enum err store_notes(struct store *s, store_note_visitor *visit, void *ctx);
-/* Appends what the last notes with `is_fallback` wrote, or as much of it as can be read. */
-void store_read_fallback(const struct store *s, struct buf *contents);
 
 /* The messages of one origin, from an lsn on, whose headers contain a text. */
 struct header_search {

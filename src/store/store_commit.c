@@ -332,7 +332,7 @@ write_one(struct store *s, const struct commit *c, struct wall received)
     case COMMIT_ENDED:
         return ended_write(s, c->ended);
     case COMMIT_NOTES:
-        return c->notes->is_fallback ? ERR_OK : local_state_write(s, c->notes);
+        return c->notes->fallback_room > 0 ? ERR_OK : local_state_write(s, c->notes);
     case COMMIT_RECORDS:
         e = streams_write(s); /* an origin may be asked for */
         return e == ERR_OK ? record_table_merge(s, c->records) : e;
@@ -572,8 +572,8 @@ commit_all(struct store *s, const struct commit *commit, uint32_t count, struct 
     uint32_t i = 0;
     store_after_commit(s);
     for (uint32_t k = 0; k < count; k++)
-        if (commit[k].kind == COMMIT_NOTES && commit[k].notes->is_fallback)
-            fallback_write(s, (struct str){commit[k].notes->at, commit[k].notes->bytes});
+        if (commit[k].kind == COMMIT_NOTES && commit[k].notes->fallback_room > 0)
+            fallback_write(s, commit[k].notes);
     for (; i < count && s->is_refusing; i++) {
         result[i] = (struct commit_result){.err = ERR_FULL};
         if (commit[i].kind == COMMIT_PROBE)

@@ -32,9 +32,10 @@ struct local_state {
 /* An encoded list of changes, as a reference-counted blob (base/blob.h). */
 struct local_state_list {
     size_t bytes; /* length of `at` */
-    /* `at` has no changes, but the new contents of the fallback file.  The store has set room aside
-     * for that file, and writes it even while it refuses commits. */
-    bool is_fallback;
+    /* If this is not 0, the changes replace the contents of the fallback file, which the store
+     * writes even while it refuses commits, and in which it sets room for so many entries aside.
+     * Each change has to be a LOCAL_STATE_PUT with an empty body, and a key of at most 55 bytes. */
+    size_t fallback_room;
     /* For each change: a byte for the kind, the lengths of key and body as varints, the key, the
      * body. */
     uint8_t at[];

@@ -117,7 +117,7 @@ void
 embedded_save_state(struct server *s, struct local_state_list *list)
 {
     s->embedded->is_saving_state = true;
-    enum err e                   = list->is_fallback ? ERR_OK : server_commit_deferred(s, STR(""));
+    enum err e = list->fallback_room > 0 ? ERR_OK : server_commit_deferred(s, STR(""));
     s->embedded->is_saving_state = false;
     if (e == ERR_FULL) {
         blob_drop(list);
@@ -137,7 +137,7 @@ report_commit(struct server *s, const struct commit_job *j)
         .persisted = {j->commit.id, j->result.err, j->result.lsn_first, j->result.is_supplied,
                       j->result.has_rulings ? &j->result.rulings : NULL},
     };
-    if (j->commit.kind == COMMIT_NOTES && j->commit.notes->is_fallback)
+    if (j->commit.kind == COMMIT_NOTES && j->commit.notes->fallback_room > 0)
         return;
     if (j->commit.kind == COMMIT_NOTES && j->commit.id == QUIET_TIME_COMMIT)
         quiet_time_on_saved(s, j->result.err);

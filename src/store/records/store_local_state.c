@@ -3,6 +3,7 @@
 #include "store/records/store_local_state.h"
 
 #include "base/trace.h"
+#include "store/records/store_fallback.h"
 
 static const uint8_t statement_of[LOCAL_STATE_KIND_COUNT] = {
     [LOCAL_STATE_PUT]      = SQL_NOTE_PUT,
@@ -64,6 +65,11 @@ store_notes(struct store *s, store_note_visitor *visit, void *ctx)
                "store: %llu notes on MQTT sessions are damaged and count as lost. Check the disk; "
                "clients whose sessions are lost have to subscribe again",
                (unsigned long long)damaged);
+    if (!fallback_read(s->dir, visit, ctx))
+        tracef(TRACE_WARN,
+               "store: cannot read all of %s/fallback, so MQTT sessions that ended while the disk "
+               "was full may return. If the next start says so again, remove the file",
+               s->dir);
     return e;
 }
 

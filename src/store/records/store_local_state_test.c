@@ -2,6 +2,8 @@
 #include "tests/store_kit.h"
 
 #include "core/types/types_local_state.h"
+#include "io/portable.h"
+#include "store/records/store_fallback.h"
 
 static void
 commit_notes(struct disk *d, const struct local_state *note, uint32_t count)
@@ -86,48 +88,47 @@ a_damaged_note_counts_as_none(void **state)
 }
 
 static void
-assert_fallback(struct disk *d, struct str wanted)
+commit_fallback(struct disk *d, const char *keys)
 {
-    struct buf contents = {0};
-    store_read_fallback(d->s, &contents);
-    assert_true(str_eq(buf_str(&contents), wanted));
-    buf_fini(&contents);
+    struct buf bytes = {0};
+    for (const char *key = keys; *key; key++)
+        local_state_add(&bytes, &(struct local_state){.key = {(const uint8_t *)key, 1}});
+    struct local_state_list *list = blob_new(sizeof *list + bytes.n);
+    struct commit_result     r;
+    uint8_t                 *to = list->at;
+    list->bytes                 = bytes.n;
+    list->fallback_room         = 1000;
+    str_copy(&to, buf_str(&bytes));
+    disk_commit(d, &(struct commit){.kind = COMMIT_NOTES, .notes = list}, 1, 1, &r);
+    blob_drop(list);
+    buf_fini(&bytes);
 }
 
+/* Broken when a shorter list keeps the end of a longer one, or damage to one key costs others. */
 static void
-replace_fallback_file(const struct disk *d, struct str bytes)
-{
-    char path[100];
-    snprintf(path, sizeof path, "%s/fallback", d->dir);
-    FILE *f = fopen(path, "w");
-    assert_non_null(f);
-    assert_int_equal(fwrite(bytes.p, 1, bytes.n, f), bytes.n);
-    assert_int_equal(fclose(f), 0);
-}
-
-/* Broken when shorter contents keep the end of longer ones, or a damaged length is believed. */
-static void
-the_fallback_file_has_its_last_contents(void **state)
+the_fallback_file_has_its_last_keys(void **state)
 {
     struct disk d;
+    char        path[100], text[100] = "";
     (void)state;
     disk_open(&d, false);
-    assert_fallback(&d, STR(""));
-    for (size_t bytes = 300000; bytes > 0; bytes /= 100) {
-        struct local_state_list *list = blob_new(sizeof *list + bytes);
-        struct commit_result     r;
-        list->bytes       = bytes;
-        list->is_fallback = true;
-        memset(list->at, (int)(bytes % 251), bytes);
-        disk_commit(&d, &(struct commit){.kind = COMMIT_NOTES, .notes = list}, 1, 1, &r);
-        assert_fallback(&d, (struct str){list->at, bytes});
-        blob_drop(list);
-    }
+    commit_fallback(&d, "abcd");
+    commit_fallback(&d, "xyz");
+    assert_notes(&d, "x= y= z= ");
+    assert_true(fallback_read(d.dir, write_down, text));
+
+    snprintf(path, sizeof path, "%s/fallback", d.dir);
+    assert_true(portable_file_bytes(path) > 64000);
+    FILE *f = fopen(path, "r+");
+    assert_non_null(f);
+    assert_int_equal(fseek(f, 65, SEEK_SET), 0);
+    assert_int_equal(fputc('q', f), 'q');
+    assert_int_equal(fclose(f), 0);
+    assert_notes(&d, "x= z= ");
+    assert_false(fallback_read(d.dir, write_down, text));
+
+    commit_fallback(&d, "");
     assert_notes(&d, "");
-    replace_fallback_file(&d, STR("\x09\0\0\0\0\0\0\0cut"));
-    assert_fallback(&d, STR("cut"));
-    replace_fallback_file(&d, STR("not a length, but text"));
-    assert_fallback(&d, STR(""));
     disk_close(&d);
 }
 
@@ -137,7 +138,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_word_counts),
         cmocka_unit_test(a_damaged_note_counts_as_none),
-        cmocka_unit_test(the_fallback_file_has_its_last_contents),
+        cmocka_unit_test(the_fallback_file_has_its_last_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

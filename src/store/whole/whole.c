@@ -4,6 +4,8 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "store/records/store_fallback.h"
+#include "store/records/store_local_state.h"
 #include "store/store_lagging_heads.h"
 #include "store/store_private.h"
 #include "store/whole/whole_private.h"
@@ -11,6 +13,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -357,15 +360,55 @@ on_copied(void *ctx)
     return 0;
 }
 
-/* A copy of a running broker's file may have lagging heads, and has no WAL that protects them. */
+static void
+collect_note(void *notes, struct str key, struct str body)
+{
+    local_state_add(notes, &(struct local_state){LOCAL_STATE_PUT, key, body});
+}
+
+/* Only a broker's own file has a fallback file beside it. */
+static void
+collect_fallback(const struct whole *w, struct buf *notes)
+{
+    const char *slash = strrchr(w->path, '/');
+    char        dir[PATH_MAX];
+    snprintf(dir, sizeof dir, "%.*s.", slash ? (int)(slash - w->path) + 1 : 0, w->path);
+    if (strcmp(slash ? slash + 1 : w->path, "broker.db") == 0)
+        (void)fallback_read(dir, collect_note, notes);
+}
+
+static int
+insert_notes(sqlite3 *db, struct str notes)
+{
+    sqlite3_stmt      *q = NULL;
+    struct local_state note;
+    int                rc = sqlite3_exec(db, "BEGIN", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_prepare_v2(db, "INSERT OR IGNORE INTO notes VALUES (?1, x'', ?2)", -1, &q,
+                                NULL);
+    while (rc == SQLITE_OK && local_state_next(&notes, &note)) {
+        sql_bind_blob(q, 1, note.key.p, note.key.n);
+        sql_bind_u64(q, 2, local_state_hash(note.key, note.body));
+        sqlite3_step(q);
+        rc = sqlite3_reset(q);
+    }
+    sqlite3_finalize(q);
+    return rc == SQLITE_OK ? sqlite3_exec(db, "COMMIT", NULL, NULL, NULL) : rc;
+}
+
+/* A copy of a running broker's file may have lagging heads, and has no WAL that protects them.  Nor
+ * has it a fallback file, so it gets these notes as rows. */
 static enum err
-write_lagging_heads(const char *path, struct buf *problem)
+complete_copy(const char *path, struct str notes, struct buf *problem)
 {
     struct whole copy = {0};
     int rc = sqlite3_open_v2(path, &copy.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(copy.db, "PRAGMA synchronous = OFF", NULL, NULL, NULL);
     if (rc == SQLITE_OK && whole_has_heads(&copy))
-        rc = sqlite3_exec(copy.db, "PRAGMA synchronous = OFF;" LAGGING_HEADS_WRITE_SQL, NULL, NULL,
-                          NULL);
+        rc = sqlite3_exec(copy.db, LAGGING_HEADS_WRITE_SQL, NULL, NULL, NULL);
+    if (rc == SQLITE_OK && notes.n > 0)
+        rc = insert_notes(copy.db, notes);
     enum err e = rc == SQLITE_OK ? ERR_OK : whole_failed(&copy, problem);
     sqlite3_close(copy.db);
     return e;
@@ -380,8 +423,10 @@ whole_has_heads(const struct whole *w)
 enum err
 whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, struct buf *problem)
 {
-    struct copying c = {.watch = watch, .to = to, .total = whole_bytes(w)};
-    sqlite3_stmt  *q = NULL;
+    struct copying c     = {.watch = watch, .to = to, .total = whole_bytes(w)};
+    sqlite3_stmt  *q     = NULL;
+    struct buf     notes = {0};
+    collect_fallback(w, &notes); /* first, because the broker empties the file after a commit */
     sqlite3_progress_handler(w->db, OPS_BETWEEN, on_copied, &c);
     /* The system then writes the copy to the disk while the caller checks it. */
     int rc = sqlite3_exec(w->db, "PRAGMA synchronous = OFF", NULL, NULL, NULL);
@@ -397,7 +442,10 @@ whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, 
     enum err e = rc == SQLITE_DONE ? ERR_OK : whole_failed(w, problem);
     sqlite3_finalize(q);
     sqlite3_progress_handler(w->db, 0, NULL, NULL);
-    return e == ERR_OK ? write_lagging_heads(to, problem) : e;
+    if (e == ERR_OK)
+        e = complete_copy(to, buf_str(&notes), problem);
+    buf_fini(&notes);
+    return e;
 }
 
 /* ---- checking ---- */

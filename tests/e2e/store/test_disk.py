@@ -5,6 +5,7 @@ import http.client
 import itertools
 import json
 import os
+import shutil
 import signal
 import sqlite3
 
@@ -105,9 +106,10 @@ def streams_of(broker, origin):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("restores", [False, True], ids=["restart", "backup"])
 @runs_as_root
-def test_a_clean_start_outlasts_a_disk_without_a_free_byte(cluster, small):
-    # Broken if the file that keeps the end of a session needs free space on a real file system.
+def test_a_clean_start_outlasts_a_disk_without_a_free_byte(cluster, small, tmp_path, restores):
+    # Broken if the file that keeps the end of a session needs free space on a real file system, or a backup lacks that end.
     def is_present(clean):
         with Wire(broker) as wire:
             return wire.connect(b"lamp", clean=clean) == (1, 0)
@@ -123,6 +125,10 @@ def test_a_clean_start_outlasts_a_disk_without_a_free_byte(cluster, small):
     assert not is_present(clean=True)
     broker.stop()
     broker.disk.give_back()
+    if restores:
+        assert hearsay("backup", "--data", broker.data, str(tmp_path / "copy.db")).returncode == 0
+        shutil.rmtree(broker.data)
+        assert hearsay("restore", "--data", broker.data, str(tmp_path / "copy.db")).returncode == 0
     broker.start()
     assert not is_present(clean=False)
 

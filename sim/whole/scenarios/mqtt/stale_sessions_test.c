@@ -685,6 +685,73 @@ SCENARIO(a_clean_start_on_a_full_disk_holds_while_its_broker_is_down)
     receives(dials(B, "client=lamp expiry=3600"), "CONNACK present=0");
 }
 
+/* A message of B would keep A from catching up, and A would refuse all persistent sessions. */
+SCENARIO(a_full_broker_serves_after_a_clean_start_and_a_restart)
+{
+    start_cluster(2);
+    disconnects(lamp_at(A, 3600));
+    world_run_for(2000);
+    disk_set_full(A, true);
+    world_run_for(3000); /* A notices it, and pushes no message to B that it cannot store */
+    ends_session_at(A);
+    world_run_for(2000);
+    machine_kill(A);
+    world_run_for(15000);
+    start_broker(A);
+    world_run_for(5000);
+    receives(dials(A, "client=lamp expiry=3600"), "CONNACK present=0 reason=0");
+}
+
+/* The peers have the records of the ended session, and would add its subscription to the new one.
+ */
+SCENARIO(an_end_that_a_peer_keeps_leaves_no_subscription)
+{
+    static const uint32_t next[] = {B, C, B};
+    end_session_before_going_down(3, true, true);
+    struct actor *lamp = connects(B, "client=lamp expiry=3600");
+    for (uint32_t i = 0; i < 3; i++) {
+        disconnects(lamp);
+        world_run_for(2000);
+        if (i == 2) {
+            stop_broker(B);
+            start_broker(B);
+            world_run_for(15000);
+        }
+        reconnects(lamp, next[i], "present=1");
+        post(B, "unwanted");
+        receives_nothing(lamp, 1000);
+    }
+}
+
+/* The fallback file would have room for only a part of the fleet. */
+SCENARIO(a_full_disk_takes_the_ends_of_a_whole_fleet)
+{
+    enum { WAVE = 250, DEVICES = 20 * WAVE };
+    struct actor *device[WAVE];
+    start_cluster(1);
+    for (int round = 0; round < 3; round++) {
+        for (int first = 0; first < DEVICES; first += WAVE) {
+            for (int i = 0; i < WAVE; i++)
+                device[i] =
+                    dials(A, "client=d%d %s", first + i, round == 1 ? "clean" : "expiry=3600");
+            world_run_for(100);
+            for (int i = 0; i < WAVE; i++) {
+                receives(device[i], "CONNACK present=0");
+                resets(device[i]);
+            }
+        }
+        world_run_for(3000);
+        if (round == 0) {
+            disk_set_full(A, true);
+            expect_http(503, A, "POST /topics/u", "refused");
+        } else if (round == 1) {
+            machine_kill(A);
+            disk_set_full(A, false);
+            start_cluster(1);
+        }
+    }
+}
+
 /* When the disk has room again, a crash may leave a session's record without its rows.  A lone
  * broker would not read that record at a Clean Start, and a later peer would resume it. */
 SCENARIO(a_clean_start_at_a_lone_broker_ends_a_record_without_a_session)

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
+#include "front/calm.h"
 #include "front/cluster.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/snapshot.h"
@@ -106,7 +107,7 @@ add_untold_ends(struct mqtt_server *mqtt, struct str lines)
     }
 }
 
-/* Asks the linked peers to publish the ends that this broker's log does not take. */
+/* Asks the linked peers to keep the ends that this broker's log does not take. */
 static void
 tell_ends(struct mqtt_server *mqtt)
 {
@@ -125,34 +126,58 @@ tell_ends(struct mqtt_server *mqtt)
     }
 }
 
-void
-mqtt_records_end(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
+/* Returns the key in a header line that ends a session, and an empty text for any other line. */
+static struct str
+find_ended_key(struct str line)
 {
-    struct buf *deletions = &mqtt->records->deletions;
-    size_t      from      = deletions->n;
-    buf_sayf(deletions, RECORD_ENDS_LINE MQTT_RECORDS "%016" PRIx64 "/%016" PRIx64 "\n", client,
-             id);
-    if (!mqtt_records_has_ended(mqtt, id)) {
-        add_untold_ends(mqtt, str_cut(buf_str(deletions), from, deletions->n));
-        mqtt_fallback_add_end(mqtt, client, id);
+    bool is_end =
+        line.n + 1 == END_LINE_BYTES && str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS));
+    return is_end ? str_cut(line, STR(RECORD_ENDS_LINE).n, line.n) : STR("");
+}
+
+/* Saves the end of the session with this key, and adds its header line to `queue`. */
+static void
+save_end(struct mqtt_server *mqtt, struct str key, struct buf *queue)
+{
+    size_t from = queue->n;
+    buf_sayf(queue, RECORD_ENDS_LINE "%.*s\n", STR_ARG(key));
+    const struct str line = str_cut(buf_str(queue), from, queue->n - 1);
+    if (!mqtt_records_has_ended(mqtt, mqtt_key_id(key))) {
+        mqtt_fallback_add_end(mqtt, line);
+        if (queue == &mqtt->records->deletions)
+            add_untold_ends(mqtt, line);
     }
-    mqtt_records_remember_deletion(mqtt, client, id);
-    save_deletion(mqtt, from);
+    mqtt_records_remember_deletion(mqtt, mqtt_key_client(key), mqtt_key_id(key));
+    mqtt_save_deletion(mqtt, line, false);
 }
 
 void
 mqtt_server_on_peer_ends(struct mqtt_server *mqtt, struct str lines)
 {
     while (lines.n > 0) {
-        struct str line = str_take_until(&lines, '\n');
-        if (line.n + 1 != END_LINE_BYTES || !str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
-            continue;
-        struct str                 key = str_cut(line, STR(RECORD_ENDS_LINE).n, line.n);
-        const struct mqtt_session *own = mqtt_records_find_session(mqtt, key);
+        struct str           key = find_ended_key(str_take_until(&lines, '\n'));
+        struct mqtt_session *own = key.n > 0 ? mqtt_records_find_session(mqtt, key) : NULL;
         /* Only the peer's own record can tell whether a session that lives here came later. */
-        if ((!own || mqtt_is_lent(own)) && !mqtt_records_has_ended(mqtt, mqtt_key_id(key)))
-            mqtt_records_delete_session(mqtt, key);
+        if (key.n > 0 && (!own || mqtt_is_lent(own)) &&
+            !mqtt_records_has_ended(mqtt, mqtt_key_id(key)))
+            save_end(mqtt, key, &mqtt->records->peer_ends);
     }
+}
+
+/* The ends wait until all members can store them.  A full broker that restarts would otherwise lack
+ * these messages, and refuse persistent sessions until it has room. */
+static void
+release_peer_ends(struct mqtt_server *mqtt)
+{
+    struct mqtt_records *p         = mqtt->records;
+    bool                 must_wait = p->peer_ends.n == 0 ||
+                     server_is_disturbed(mqtt->server, CALM_UNREACHABLE | CALM_PEER_NO_STORE);
+    p->calm_ticks = must_wait ? 0 : p->calm_ticks + 1;
+    if (p->calm_ticks < PUBLISHED_TICKS) /* longer than it takes to notice a dead peer */
+        return;
+    render(&p->deletions, buf_str(&p->peer_ends));
+    buf_clear_free(&p->peer_ends);
+    mqtt_records_schedule(mqtt);
 }
 
 /* ---- publishing ---- */
@@ -160,7 +185,10 @@ mqtt_server_on_peer_ends(struct mqtt_server *mqtt, struct str lines)
 void
 mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line)
 {
-    buf_sayf(&mqtt->records->deletions, "%.*s\n", STR_ARG(line));
+    if (find_ended_key(line).n > 0) /* it may come from the fallback file, and have no row yet */
+        save_end(mqtt, find_ended_key(line), &mqtt->records->deletions);
+    else
+        buf_sayf(&mqtt->records->deletions, "%.*s\n", STR_ARG(line));
 }
 
 static void
@@ -387,11 +415,12 @@ mqtt_records_list_unstored_ends(const struct mqtt_server *mqtt, uint64_t client,
     enum { LINES_BYTES_MAX = 4096 };
     const struct mqtt_records *p        = mqtt->records;
     bool                       has_loss = own_receipt_has_loss(mqtt->server, p->since_tick);
-    const struct str all[] = {buf_str(&p->deletions), has_loss ? buf_str(&p->published) : STR("")};
-    char             start[sizeof RECORD_ENDS_LINE + KEY_BYTES];
-    int              start_bytes =
+    const struct str           all[]    = {buf_str(&p->deletions), buf_str(&p->peer_ends),
+                              has_loss ? buf_str(&p->published) : STR("")};
+    char                       start[sizeof RECORD_ENDS_LINE + KEY_BYTES];
+    int                        start_bytes =
         snprintf(start, sizeof start, RECORD_ENDS_LINE MQTT_RECORDS "%016" PRIx64, client);
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 3; i++)
         for (struct str rest = all[i]; rest.n > 0 && lines->n < LINES_BYTES_MAX;) {
             const uint8_t *line = memmem(rest.p, rest.n, start, (size_t)start_bytes);
             if (!line)
@@ -440,10 +469,16 @@ mqtt_records_end_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->record_link);
-    if (s->has_record || s->has_outdated_record)
-        mqtt_records_end(mqtt, s->hash, s->id);
-    else if (s->is_saved && !mqtt_is_lent(s) && !server_has_others(s->server))
-        mqtt_fallback_add_end(mqtt, s->hash, s->id);
+    bool has_record = s->has_record || s->has_outdated_record;
+    if (!has_record && (!s->is_saved || mqtt_is_lent(s) || server_has_others(s->server)))
+        return;
+    char line[sizeof RECORD_ENDS_LINE + KEY_BYTES] = RECORD_ENDS_LINE;
+    write_key(line + STR(RECORD_ENDS_LINE).n, s, STR(""));
+    const struct str text = {(const uint8_t *)line, END_LINE_BYTES - 1};
+    if (has_record)
+        mqtt_records_delete_session(mqtt, find_ended_key(text));
+    else /* a lone broker has only the rows of a session without subscriptions */
+        mqtt_fallback_add_end(mqtt, text);
 }
 
 void
@@ -540,7 +575,8 @@ mqtt_records_delete(struct mqtt_server *mqtt, struct str key)
 void
 mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
 {
-    mqtt_records_end(mqtt, mqtt_key_client(key), mqtt_key_id(key));
+    save_end(mqtt, key, &mqtt->records->deletions);
+    mqtt_records_schedule(mqtt);
 }
 
 /* ---- the start, and repairs after a full disk ---- */
@@ -654,6 +690,7 @@ mqtt_records_tick(struct mqtt_server *mqtt)
     struct mqtt_records *p = mqtt->records;
     if (own_receipt_has_loss(mqtt->server, p->since_tick))
         republish_lost(mqtt);
+    release_peer_ends(mqtt);
     p->since_tick      = own_receipt_of_rest(mqtt->server);
     bool has_many_ends = p->ended_ids.count + p->earlier_ended_ids.count > ENDED_IDS_KEPT;
     if ((p->published.n == 0 && !has_many_ends) || ++p->ticks < PUBLISHED_TICKS)
@@ -673,6 +710,7 @@ mqtt_records_tick(struct mqtt_server *mqtt)
     map_init(&p->ended_ids);
     remember_ends(mqtt, buf_str(&p->deletions));
     remember_ends(mqtt, buf_str(&p->published));
+    remember_ends(mqtt, buf_str(&p->peer_ends));
 }
 
 void
@@ -680,7 +718,6 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
 {
     size_t at = 0;
     cancel_stale_deletions(mqtt);
-    remember_ends(mqtt, buf_str(&mqtt->records->deletions));
     SESSIONS_EACH (s, mqtt) {
         if (mqtt_is_lent(s))
             continue;
@@ -720,6 +757,7 @@ mqtt_records_fini(struct mqtt_server *mqtt)
     buf_fini(&mqtt->records->deletions);
     buf_fini(&mqtt->records->published);
     buf_fini(&mqtt->records->untold_ends);
+    buf_fini(&mqtt->records->peer_ends);
     buf_fini(&mqtt->records->foreign_key);
     vector_fini(&mqtt->records->ends);
     map_fini(&mqtt->records->ended_ids);

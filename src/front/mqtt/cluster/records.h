@@ -28,7 +28,7 @@
  * A deletion is published as a message without a body, whose header line names the key.  The
  * deletion of a session or subscription is also saved locally until it is safely in the log, so
  * that a restart does not lose it.  If the log takes nothing, the broker sends the ends of sessions
- * to its linked peers, which publish them in its place.
+ * to its linked peers, which keep them, and publish them once all members can store them.
  *
  * A function that "schedules" only queues the work and sets that timer.  Functions that publish at
  * once must not be called while the effects of core are being carried out.  They, and the timer,
@@ -53,7 +53,9 @@ struct mqtt_records {
     struct list due;         /* sessions with records that are missing or out of date */
     struct buf  deletions;   /* the header lines of the deletions that wait to be published */
     struct buf  published;   /* published deletions whose locally saved rows still exist */
-    struct buf  untold_ends; /* the ends among `deletions` that no peer was asked to publish */
+    struct buf  untold_ends; /* the ends among `deletions` that no peer was asked to keep */
+    struct buf  peer_ends;   /* the lines of the ends that this broker keeps for its peers */
+    uint32_t    calm_ticks;  /* seconds for which all members have been able to store those */
     /* The number of bytes at the start of `published` that the next clean-up drops.  In a clean-up,
      * mqtt_records_tick() drops the lines that were there at the previous one, and their rows. */
     size_t published_old_bytes;
@@ -168,10 +170,8 @@ bool mqtt_records_flush_all(struct mqtt_server *mqtt);
  * broker, or while records are postponed. */
 void mqtt_records_expedite(struct mqtt_session *s);
 /* Schedules the end of the session record with the key "mqtt/CLIENT/ID", whichever broker wrote it.
- * The key is not checked, so pass the key of a record that was read. */
+ * The key is copied but not checked, so pass the key of a record that was read. */
 void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
-/* Does the same, given the CLIENT and the ID of that key. */
-void mqtt_records_end(struct mqtt_server *mqtt, uint64_t client, uint64_t id);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.
  * `line` is its header line without the newline, and is copied.  mqtt_records_on_caught_up()

@@ -231,29 +231,30 @@ start_session_timers(struct mqtt_session *s)
     mqtt_session_schedule(s, mono_min(s->will_at, s->ends_at));
 }
 
-/* Ends the sessions that the last process has ended while its disk was full. */
+/* A full disk has kept the rows of the sessions whose ends went to the fallback file. */
 static void
-end_sessions_again(struct mqtt_server *mqtt, struct str fallback)
+drop_ended_sessions(struct mqtt_server *mqtt)
 {
-    uint64_t client, id;
-    while (mqtt_fallback_next(&fallback, &client, &id)) {
-        struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
-        if (s && s->id == id) {
-            mqtt_shares_on_session_end(s);
-            mqtt_session_forget(s);
-        }
-        mqtt_records_end(mqtt, client, id);
+    struct buf ended = {0};
+    SESSIONS_EACH (s, mqtt)
+        if (mqtt_records_has_ended(mqtt, s->id))
+            IMAGE_ADD(ended, s->hash);
+    IMAGE_EACH (uint64_t, client, ended) {
+        struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, *client);
+        mqtt_shares_on_session_end(s);
+        mqtt_session_forget(s);
     }
+    buf_fini(&ended);
 }
 
 void
-mqtt_server_finish_restore(struct mqtt_server *mqtt, struct str fallback)
+mqtt_server_finish_restore(struct mqtt_server *mqtt)
 {
     SESSIONS_EACH (s, mqtt)
         start_session_timers(s);
     mqtt_claims_init(mqtt);
     mqtt_shares_finish_restore(mqtt);
-    end_sessions_again(mqtt, fallback);
+    drop_ended_sessions(mqtt);
     mqtt_records_reconcile(mqtt);
     mqtt->start_stamp = server_stamp(mqtt->server);
     if (mqtt->sessions.count > 0)

@@ -5,39 +5,27 @@
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/persist/save.h"
 
-#include <endian.h>
+/* A Clean Start may also end a session of which this broker has only the records. */
+enum { FOREIGN_ENDS = 4096 };
 
 void
-mqtt_fallback_add_end(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
+mqtt_fallback_add_end(struct mqtt_server *mqtt, struct str line)
 {
-    const uint64_t entry[] = {htole64(client), htole64(id)};
+    const struct local_state row = {.kind = LOCAL_STATE_PUT,
+                                    .key  = mqtt_save_deletion_key(mqtt, line)};
     if (!mqtt->claims) /* the engine jetstream has no batches */
-        CHECK(buf_add(&mqtt->saver->fallback.ends,
-                      (struct str){(const uint8_t *)entry, sizeof entry}) == ERR_OK);
-}
-
-bool
-mqtt_fallback_next(struct str *contents, uint64_t *client, uint64_t *id)
-{
-    uint64_t entry[2];
-    if (contents->n < sizeof entry)
-        return false;
-    memcpy(entry, contents->p, sizeof entry);
-    *contents = str_cut(*contents, sizeof entry, contents->n);
-    *client   = le64toh(entry[0]);
-    *id       = le64toh(entry[1]);
-    return true;
+        local_state_add(&mqtt->saver->fallback.ends, &row);
 }
 
 static void
 replace_contents(struct mqtt_server *mqtt, struct str contents)
 {
+    struct mqtt_fallback    *f    = &mqtt->saver->fallback;
     struct local_state_list *list = blob_new(sizeof *list + contents.n);
     uint8_t                 *to   = list->at;
-    list->is_fallback             = true;
-    list->bytes                   = contents.n;
+    list->fallback_room           = f->room > 0 ? f->room : 1;
+    list->bytes = f->written_bytes = contents.n;
     str_copy(&to, contents);
-    mqtt->saver->fallback.written_bytes = contents.n;
     server_save_state(mqtt->server, list);
 }
 
@@ -52,10 +40,13 @@ mqtt_fallback_write(struct mqtt_server *mqtt)
 void
 mqtt_fallback_on_saved(struct mqtt_server *mqtt)
 {
-    struct mqtt_fallback *f = &mqtt->saver->fallback;
+    struct mqtt_fallback *f     = &mqtt->saver->fallback;
+    bool                  grows = f->room < mqtt->sessions.count + FOREIGN_ENDS / 2;
+    if (grows)
+        f->room = 2 * mqtt->sessions.count + FOREIGN_ENDS;
     if (f->written_bytes > f->sent_bytes)
         f->written_bytes -= f->sent_bytes;
-    else if (f->written_bytes > 0 || mqtt->saver->batch_count == 1)
+    else if (f->written_bytes > 0 || grows)
         replace_contents(mqtt, STR(""));
     buf_consume(&f->ends, f->sent_bytes);
     f->sent_bytes = 0;

@@ -271,11 +271,17 @@ mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, 
     schedule_lazily(mqtt);
 }
 
+struct str
+mqtt_save_deletion_key(struct mqtt_server *mqtt, struct str line)
+{
+    return make_key(mqtt->saver, SAVED_DELETION, line, STR(""));
+}
+
 void
 mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published)
 {
     add_row(mqtt, is_published ? LOCAL_STATE_DROP : LOCAL_STATE_PUT,
-            make_key(mqtt->saver, SAVED_DELETION, line, STR("")), STR(""));
+            mqtt_save_deletion_key(mqtt, line), STR(""));
 }
 
 /* ---- the scan for QoS 2 publishes ---- */

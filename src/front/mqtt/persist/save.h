@@ -171,6 +171,8 @@ void mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str 
  * If `is_published` is false, a row for `line` is written soon.  Pass true when the message is
  * safely in the log, or the deletion is no longer wanted; the row is then deleted soon. */
 void mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published);
+/* Returns the key of that row, which is valid until the next call of this module. */
+struct str mqtt_save_deletion_key(struct mqtt_server *mqtt, struct str line);
 /* Call this before storing a QoS 2 publish of the client.  Returns true if a start that finds the
  * message will also find the session, and scan the log from before the message.  Otherwise it saves
  * the missing rows and returns false; the publish must then wait until the conn is resumed.  Nobody
