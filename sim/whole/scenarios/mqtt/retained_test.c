@@ -183,9 +183,9 @@ SCENARIO(restarts_of_the_last_peer_repeat_no_acknowledged_retained_message)
 
 /* The session forks at B while A is down, but A serves the client nothing in that time. */
 static struct actor *
-move_to_b_while_a_restarts(void)
+move_to_b_while_a_restarts(uint32_t brokers)
 {
-    start_cluster(2);
+    start_cluster(brokers);
     retain_states("a", 3);
     struct actor *board = connects(A, "client=board expiry=3600");
     subscribes(board, "filter=a/# qos=1");
@@ -201,22 +201,22 @@ move_to_b_while_a_restarts(void)
 /* The brokers compare their records, and B would take the last one of A for news of a rival. */
 SCENARIO(a_return_to_a_restarted_broker_repeats_no_retained_message)
 {
-    struct actor *board = move_to_b_while_a_restarts();
+    struct actor *board = move_to_b_while_a_restarts(2);
     disconnects(board);
     start_broker(A);
     world_run_for(5000);
     expect_rest(board, A, "");
 }
 
+/* The restarted broker would note a repeat in its outdated copy, and hand that to the third one. */
 SCENARIO(a_rolling_restart_repeats_no_retained_message)
 {
-    struct actor *board = move_to_b_while_a_restarts();
-    for (uint32_t i = 0; i < 3; i++) {
-        uint32_t up = i % 2 ? B : A, down = i % 2 ? A : B;
-        start_broker(up);
+    struct actor *board = move_to_b_while_a_restarts(3);
+    for (uint32_t i = 0; i < 5; i++) {
+        start_broker(i % 3);
         world_run_for(5000);
-        stop_broker(down);
-        expect_rest(board, up, "");
+        stop_broker((i + 1) % 3);
+        expect_rest(board, (i + 2) % 3, "");
     }
 }
 

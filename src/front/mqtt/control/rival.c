@@ -34,7 +34,10 @@ repeat_retained(struct mqtt_session *s, const struct record *r, const struct ses
 {
     struct vector settled = {0};
     uint64_t      stamp;
-    if (!s->is_forked || mqtt_is_lent(s) || !(s->ownership.in_partition || mqtt_is_restored(s)))
+    /* A restored session that has lost is about to become a lent copy, which adopt.c completes. */
+    bool is_doubted =
+        mqtt_is_restored(s) ? s->ownership.rival != RIVAL_NEWER : s->ownership.in_partition;
+    if (!s->is_forked || mqtt_is_lent(s) || !is_doubted)
         return;
     mqtt_owed_on_image(s, theirs->flags);
     (void)!mqtt_record_position(s->server, r, theirs, &settled, &stamp);
