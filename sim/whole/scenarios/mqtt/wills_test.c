@@ -1621,4 +1621,21 @@ SCENARIO(a_birth_is_repeated_again_if_the_disk_loses_the_repair)
     expect_state("online");
 }
 
+/* B takes A for dead, and cannot store the will.  It then asks A, where the lamp is connected. */
+SCENARIO(a_proxy_publishes_no_will_of_its_own_client)
+{
+    start_cluster(2);
+    lamp_connects(A, "");
+    world_run_for(2000);
+    disk_set_hanging(B, true);
+    net_isolate(1 << B);
+    world_run_for(15000);
+    net_heal_all();
+    world_run_for(30000);
+    expect_text(retained(A, "state"), "online");
+    disk_set_hanging(B, false);
+    heal_and_settle();
+    expect_state("online");
+}
+
 SCENARIOS_MAIN

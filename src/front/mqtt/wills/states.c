@@ -363,6 +363,10 @@ mqtt_state_adopt_will(struct mqtt_server *mqtt, struct str client,
 {
     const struct device_state *d = find_device(mqtt, key_of(hash64(client), message->topic));
     const struct last_word    *w = mqtt_state_find_word(mqtt, hash64(client));
+    const struct mqtt_session *s = mqtt_birth_find_session(mqtt, hash64(client), message->topic);
+    /* The other broker has taken this one for dead. */
+    if (s && s->conn && mqtt_ranks_are_of_one_connection(message->rank, s->will->rank))
+        return true;
     if (d && d->rank >= message->rank)
         return server_has(mqtt->server, d->mark);
     if (w && (w->state == WORD_HELD || is_word_owed(w))) /* a client has only one last word */
