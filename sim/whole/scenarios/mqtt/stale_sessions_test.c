@@ -1,6 +1,9 @@
 /* Copies of a session that are left behind when their client continues or ends it elsewhere. */
 #include "sim/whole/scenarios/kit.h"
 
+#include "sim/whole/os/fs.h"
+#include "sim/whole/os/os.h"
+
 static struct actor *
 lamp_at(uint32_t broker, uint32_t expiry_s)
 {
@@ -683,6 +686,18 @@ SCENARIO(a_clean_start_on_a_full_disk_holds_while_its_broker_is_down)
     end_session_before_going_down(2, true, true);
     world_run_for(15000);
     receives(dials(B, "client=lamp expiry=3600"), "CONNACK present=0");
+}
+
+/* A broker that has saved no session since its start would have set no room aside. */
+SCENARIO(a_restored_broker_sets_room_aside_for_the_ends_of_its_sessions)
+{
+    start_cluster(1);
+    disconnects(lamp_at(A, 3600));
+    stop_broker(A);
+    fs_remove(os_machine(A)->fs, "/data/fallback");
+    start_cluster(1);
+    world_run_for(2000);
+    expect_that(fs_find(os_machine(A)->fs, "/data/fallback") != NULL);
 }
 
 /* A message of B would keep A from catching up, and A would refuse all persistent sessions. */

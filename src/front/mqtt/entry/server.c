@@ -111,6 +111,8 @@ mqtt_server_tick(struct mqtt_server *mqtt)
     mqtt_memberships_tick(mqtt);
     mqtt_records_tick(mqtt);
     mqtt_save_close_waiting(mqtt);
+    if (mqtt->checkpoint->ticks == 0 && mqtt->sessions.count > 0) /* the restored sessions */
+        mqtt_fallback_reserve(mqtt);
     if (server_has_others(mqtt->server)) {
         struct mqtt_session *some[PREFETCH_COUNT];
         enum cluster_contact contact       = mqtt_cluster_contact(mqtt->server);

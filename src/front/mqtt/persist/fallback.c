@@ -38,18 +38,26 @@ mqtt_fallback_write(struct mqtt_server *mqtt)
 }
 
 void
+mqtt_fallback_reserve(struct mqtt_server *mqtt)
+{
+    struct mqtt_fallback *f = &mqtt->saver->fallback;
+    if (mqtt->claims || f->room >= mqtt->sessions.count + FOREIGN_ENDS / 2)
+        return;
+    f->room = 2 * mqtt->sessions.count + FOREIGN_ENDS;
+    replace_contents(mqtt, buf_str(&f->ends));
+}
+
+void
 mqtt_fallback_on_saved(struct mqtt_server *mqtt)
 {
-    struct mqtt_fallback *f     = &mqtt->saver->fallback;
-    bool                  grows = f->room < mqtt->sessions.count + FOREIGN_ENDS / 2;
-    if (grows)
-        f->room = 2 * mqtt->sessions.count + FOREIGN_ENDS;
+    struct mqtt_fallback *f = &mqtt->saver->fallback;
     if (f->written_bytes > f->sent_bytes)
         f->written_bytes -= f->sent_bytes;
-    else if (f->written_bytes > 0 || grows)
+    else if (f->written_bytes > 0)
         replace_contents(mqtt, STR(""));
     buf_consume(&f->ends, f->sent_bytes);
     f->sent_bytes = 0;
+    mqtt_fallback_reserve(mqtt);
     if (f->ends.n == 0)
         buf_clear_free(&f->ends);
 }

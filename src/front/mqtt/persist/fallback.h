@@ -28,8 +28,10 @@ struct mqtt_fallback {
 void mqtt_fallback_add_end(struct mqtt_server *mqtt, struct str line);
 /* Writes the file if it lacks rows.  Call it when the disk refuses batches. */
 void mqtt_fallback_write(struct mqtt_server *mqtt);
-/* Drops the rows of the batch that was stored.  It empties the file once that has no others, and
- * lets it grow with the number of sessions. */
+/* Lets the file grow with the number of sessions. */
+void mqtt_fallback_reserve(struct mqtt_server *mqtt);
+/* Drops the rows of the batch that was stored, and empties the file once it has no others.  It also
+ * calls mqtt_fallback_reserve(). */
 void mqtt_fallback_on_saved(struct mqtt_server *mqtt);
 
 #endif
