@@ -1638,4 +1638,30 @@ SCENARIO(a_proxy_publishes_no_will_of_its_own_client)
     expect_state("online");
 }
 
+/* Retention has removed the false will from the log, so A gets it only as a retained value. */
+SCENARIO(a_false_will_that_has_left_the_log_is_answered)
+{
+    open_cluster(2, false);
+    machine_set_option(B, "retention", "2d");
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "");
+    world_run_for(2000);
+    net_isolate(1 << A);
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    stop_broker(A);
+    expect_within(30000, is_text(retained(B, "state"), "offline"));
+    world_leap(3 * UINT64_C(86400000));
+    expect_within(60000, is_text(stored(B, "state"), ""));
+    struct actor *board = board_connects(B);
+    world_run_for(1000);
+    forgets_payloads(board);
+    net_heal_all();
+    start_broker(A);
+    heal_and_settle();
+    expect_that(!strstr(payloads(board), "offline"));
+    expect_text(retained(A, "state"), "asleep");
+    expect_text(retained(B, "state"), "asleep");
+}
+
 SCENARIOS_MAIN
