@@ -2,6 +2,7 @@
 #include "core/groups/groups_result.h"
 #include "tests/unit.h"
 
+#include "core/groups/groups_handover.h"
 #include "core/groups/groups_pause.h"
 #include "core/groups/groups_token.h"
 #include "tests/group_kit.h"
@@ -201,6 +202,102 @@ a_suspect_comes_alone(void **state)
     close_fixture(&r);
 }
 
+static enum group_verdict
+adopt_at(uint32_t broker, struct group_result *r)
+{
+    group_adopt_result(office_group(&o, broker), r, &(struct vector){0}, o.now);
+    return r->verdicts[0];
+}
+
+/* A "done" that is sent twice would be answered with an error, whichever step finds the message. */
+static void
+a_finished_message_was_done_before(void **state)
+{
+    struct group_result r = result_fixture(VERB_DONE);
+    (void)state;
+    forward_result(&r);
+    r.verdicts[0] = VERDICT_UNKNOWN;
+    assert_int_equal(adopt_at(ASKED, &r), VERDICT_DONE_BEFORE);
+    r.verdicts[0] = VERDICT_UNKNOWN;
+    group_apply_result(office_group(&o, ASKED), &r, o.now);
+    assert_int_equal(r.verdicts[0], VERDICT_DONE_BEFORE);
+    close_fixture(&r);
+}
+
+/* A broker would settle a message about which it was not asked. */
+static void
+a_skipped_message_keeps_its_lease(void **state)
+{
+    struct group_result r = result_fixture(VERB_DONE);
+    (void)state;
+    r.verdicts[0] = VERDICT_SKIPPED;
+    group_apply_result(office_group(&o, HOLDER), &r, o.now);
+    assert_int_equal(r.verdicts[0], VERDICT_SKIPPED);
+    assert_true(group_is_leased_to(office_group(&o, HOLDER), first, WORKER, 1));
+    close_fixture(&r);
+}
+
+/* Work that is finished just after its lease has expired would be repeated, or a late "fail" or
+ * the result of another attempt would count. */
+static void
+only_done_counts_after_the_lease_has_expired(void **state)
+{
+    static const struct {
+        enum group_verb    verb;
+        uint32_t           attempt;
+        enum group_verdict verdict;
+    } cases[] = {{VERB_DONE, 0, VERDICT_STORING},
+                 {VERB_DONE, 1, VERDICT_STORING},
+                 {VERB_DONE, 2, VERDICT_ENDED},
+                 {VERB_FAIL, 1, VERDICT_ENDED}};
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+        struct group_result r = result_fixture(cases[i / 2].verb);
+        r.attempt             = cases[i / 2].attempt;
+        o.now.ms += 30000;
+        office_run(&o);
+        forward_result(&r);
+        assert_int_equal(r.verdicts[0], VERDICT_ENDED);
+        assert_int_equal(adopt_at(i % 2 ? HOLDER : ASKED, &r), cases[i / 2].verdict);
+        office_run(&o);
+        assert_int_equal(group_is_done(office_group(&o, HOLDER), first),
+                         cases[i / 2].verdict == VERDICT_STORING);
+        close_fixture(&r);
+    }
+}
+
+static uint64_t
+allow_a_minute(const void *ctx, uint64_t worker)
+{
+    (void)ctx;
+    (void)worker;
+    return 60000;
+}
+
+/* A worker could not go on at another broker after its own has stopped, or any token would do. */
+static void
+a_lease_that_was_handed_over_is_adopted_with_its_token(void **state)
+{
+    struct group_result r     = result_fixture(VERB_EXTEND);
+    const uint64_t      token = r.token;
+    (void)state;
+    groups_hand_over(o.at[HOLDER], allow_a_minute, NULL, o.now);
+    office_run(&o);
+    r.token = token + 1; /* the next attempt */
+    assert_int_equal(adopt_at(ASKED, &r), VERDICT_UNKNOWN);
+    r.token = token ^ (TOKEN_ATTEMPT_MASK + 1); /* a wrong checksum */
+    assert_int_equal(adopt_at(ASKED, &r), VERDICT_UNKNOWN);
+    r.token = token;
+    assert_int_equal(adopt_at(ASKED, &r), VERDICT_SETTLED);
+
+    r.verb        = VERB_DONE; /* this call was forwarded before the lease was adopted */
+    r.verdicts[0] = VERDICT_UNKNOWN;
+    assert_int_equal(adopt_at(ASKED, &r), VERDICT_STORING);
+    office_run(&o);
+    assert_true(group_is_done(office_group(&o, HOLDER), first));
+    close_fixture(&r);
+}
+
 int
 main(void)
 {
@@ -211,6 +308,10 @@ main(void)
         cmocka_unit_test(malformed_text_is_refused),
         cmocka_unit_test(a_rewind_keeps_the_pause_and_voids_the_tokens),
         cmocka_unit_test(a_suspect_comes_alone),
+        cmocka_unit_test(a_finished_message_was_done_before),
+        cmocka_unit_test(a_skipped_message_keeps_its_lease),
+        cmocka_unit_test(only_done_counts_after_the_lease_has_expired),
+        cmocka_unit_test(a_lease_that_was_handed_over_is_adopted_with_its_token),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
