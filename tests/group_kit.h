@@ -41,7 +41,8 @@ office_group(const struct office *o, uint32_t broker)
 static inline void
 office_record(struct office *o, struct buf *headers, struct buf *body)
 {
-    struct record r = {.body = buf_str(body), .lamport = ++o->records, .mark = {7, o->records}};
+    o->records++;
+    struct record r = {.body = buf_str(body), .lamport = o->records, .mark = {7, o->records}};
     CHECK(record_of(buf_str(headers), &r.key) == RECORD_PUT);
     o->record_bytes += body->n;
     for (uint32_t i = 0; i < o->brokers; i++)
