@@ -1,6 +1,9 @@
 #include "core/topics/deletions.h"
 
 #include "base/blob.h"
+#include "base/mem.h"
+#include "core/topics/alarm_topic.h"
+#include "core/types/types_points.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
@@ -298,6 +301,117 @@ overlapping_removals_are_all_found(void **state)
     blob_drop(set);
 }
 
+static bool
+is_covered(const struct deletions *set, uint64_t seq, const char *topic, const char *headers)
+{
+    const struct entry e = {
+        .mark = {1, seq}, .wall = {500}, .topic = str_of(topic), .headers = str_of(headers)};
+    return deletions_cover(set, &e);
+}
+
+/* Broken if a deleted reading lives on in the state of an alarm, or if the deletion hits a client's
+ * own message below "$alarms/", or a new state that only quotes the topic. */
+static void
+the_state_of_an_alarm_goes_with_its_reading(void **state)
+{
+#define STAMP ALARM_STAMP_HEADER "7\n"
+#define CAUSE ALARM_CAUSE_HEADER S1 "5\n"
+#define QUOTES(topic) ALARM_QUOTES_HEADER topic "\n"
+    struct deletions                     *set = NULL;
+    (void)state;
+    add(&set, 1, "oven/#\n\n" S1 "5");
+    assert_true(deletions_concern(set, STR("$alarms/hot/attic")));
+    assert_true(is_covered(set, 5, "$alarms/hot/oven", STAMP));
+    assert_true(is_covered(set, 6, "$alarms/hot/oven", STAMP CAUSE));
+    assert_true(is_covered(set, 5, "$dead/g/$alarms/hot/oven", STAMP));
+    assert_false(is_covered(set, 6, "$alarms/hot/oven", STAMP));
+    assert_false(is_covered(set, 5, "$alarms/hot/oven", ""));
+    assert_false(is_covered(set, 5, "$alarms/hot", STAMP));
+
+    assert_true(is_covered(set, 5, "$alarms/hot/attic", STAMP QUOTES("door") QUOTES("oven")));
+    assert_false(is_covered(set, 5, "$alarms/hot/attic", STAMP QUOTES("door") QUOTES("oven/#")));
+    assert_false(is_covered(set, 6, "$alarms/hot/attic", STAMP CAUSE QUOTES("oven")));
+    blob_drop(set);
+}
+
+/* Broken if imported points outlive the deletion of their topic or of their time, or if they go
+ * with the deletion of another topic. */
+static void
+imported_points_are_judged_by_their_topic_and_earliest_time(void **state)
+{
+#define POINTS(topic, from) POINTS_TOPIC_HEADER topic "\n" POINTS_FROM_HEADER from "\n"
+    struct deletions                                                         *set = NULL;
+    (void)state;
+    add(&set, 1, "oven/#\n100\n" S1 "5");
+    add(&set, 2, "door\n600\n" S1 "5");
+    assert_true(is_covered(set, 5, POINTS_TOPIC, POINTS("oven", "99")));
+    assert_false(is_covered(set, 5, POINTS_TOPIC, POINTS("oven", "100")));
+    assert_false(is_covered(set, 6, POINTS_TOPIC, POINTS("oven", "99")));
+    assert_false(is_covered(set, 5, POINTS_TOPIC, POINTS("attic", "99")));
+
+    /* These points begin before 1970, or at a time that the header does not tell. */
+    assert_true(is_covered(set, 5, POINTS_TOPIC, POINTS("oven", "-1")));
+    assert_true(is_covered(set, 5, POINTS_TOPIC, POINTS_TOPIC_HEADER "oven\n"));
+    /* The message itself is older than its points. */
+    assert_true(is_covered(set, 5, POINTS_TOPIC, POINTS("door", "700")));
+
+    assert_false(is_covered(set, 5, POINTS_TOPIC, POINTS("oven/+", "99")));
+    assert_false(is_covered(set, 5, POINTS_TOPIC, ""));
+    blob_drop(set);
+}
+
+/* Broken if a copy points into the set from which it was made, or covers other things. */
+static void
+a_copy_outlives_its_set(void **state)
+{
+    const struct mark id  = {1, 5};
+    struct deletions *set = NULL;
+    (void)state;
+    add(&set, 1, "door\n\n" S1 "5");
+    add(&set, 2, "\n\n" S1 "9");
+    assert_false(deletions_cover_field(set, STR("oven"), STR("heat"), id, 50));
+    add(&set, 3, "oven\n100\n" S1 "5\nreadings\n0\nheat");
+    const uint64_t          version = set->version;
+    void                   *room    = mem_new(blob_bytes(set));
+    const struct deletions *copy    = deletions_copy(set, room);
+    memset(set, 0, blob_bytes(set));
+    blob_drop(set);
+
+    assert_int_equal(copy->version, version);
+    assert_true(is_covered(copy, 5, "door", "") && is_covered(copy, 9, "any", ""));
+    assert_false(is_covered(copy, 6, "door", ""));
+    assert_true(deletions_cover_field(copy, STR("oven"), STR("heat"), id, 50));
+    assert_false(deletions_cover_field(copy, STR("oven"), STR("heat"), (struct mark){1, 0}, 50));
+    assert_false(deletions_cover_field(copy, STR("oven"), STR("heat"), id, INT64_MAX));
+    assert_false(deletions_cover_field(NULL, STR("oven"), STR("heat"), id, 50));
+    mem_free(room);
+}
+
+/* Broken if the other brokers do not learn in which rows the points of an undone import lie. */
+static void
+the_record_of_an_undo_has_its_footprint(void **state)
+{
+    const struct mark     page = {1, 9};
+    const struct deletion undo = {.id         = 4,
+                                  .before     = DELETION_ANY_TIME,
+                                  .filter     = STR(""),
+                                  .marks      = &page,
+                                  .mark_count = 1,
+                                  .kind       = DELETE_UNDO,
+                                  .footprint  = STR("rows")};
+    char                  key[DELETION_KEY_BYTES];
+    struct buf            body = {0};
+    (void)state;
+    const struct record record = deletion_record(&undo, key, &body);
+    assert_true(str_eq(record.body, STR("\n\n" S1 "9\nundo\nrows")));
+    struct deletions *set = deletions_parse(record.body);
+    assert_true(deletions_undo(set, page));
+    assert_true(str_eq(set->at[0].footprint, STR("rows")));
+    assert_false(deletions_undo(NULL, page));
+    blob_drop(set);
+    buf_fini(&body);
+}
+
 int
 main(void)
 {
@@ -311,6 +425,10 @@ main(void)
         cmocka_unit_test(only_covered_deletions_are_replaced),
         cmocka_unit_test(a_record_lists_its_heads_in_order),
         cmocka_unit_test(a_retirement_replaces_the_deletions_that_it_lists),
+        cmocka_unit_test(the_state_of_an_alarm_goes_with_its_reading),
+        cmocka_unit_test(imported_points_are_judged_by_their_topic_and_earliest_time),
+        cmocka_unit_test(a_copy_outlives_its_set),
+        cmocka_unit_test(the_record_of_an_undo_has_its_footprint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
