@@ -39,11 +39,57 @@ the_clock_counts_by_which_a_message_is_youngest(void **state)
     close_desk(&d);
 }
 
+/* Broken if the broker trusts its own wall clock although that of a peer is behind it. */
+static void
+the_slowest_clock_of_the_peers_gives_the_lag(void **state)
+{
+    struct desk d;
+    (void)state;
+    open_desk(&d);
+    turn(&d);
+    const int64_t own_ms = d.b->wall.ms;
+    assert_int_equal(broker_peer_clock_lag_ms(d.b), 0);
+    meet_peer(&d.b->past, 1, own_ms + 4000);
+    assert_int_equal(broker_peer_clock_lag_ms(d.b), 0);
+    meet_peer(&d.b->past, 2, own_ms - 7000);
+    meet_peer(&d.b->past, 3, own_ms - 2000);
+    assert_int_equal(broker_peer_clock_lag_ms(d.b), 7000);
+    close_desk(&d);
+}
+
+/* Returns the stamp that the next message gets. */
+static uint64_t
+store_message(struct desk *d)
+{
+    forget_seen(d);
+    publish(d, "x");
+    turn(d);
+    store_answers_all(d, ERR_OK);
+    return seen_nth(d, EFFECT_ANSWER, 0)->lamport;
+}
+
+/* Broken if new points lose against those of a lost log, or if a damaged floor ruins the clock. */
+static void
+new_messages_get_stamps_above_the_floor(void **state)
+{
+    enum { FLOOR = 5000 };
+    struct desk d;
+    (void)state;
+    open_desk(&d);
+    broker_set_stamp_floor(d.b, RAISED_STAMP_MAX + 1);
+    assert_true(store_message(&d) < FLOOR);
+    broker_set_stamp_floor(d.b, FLOOR);
+    assert_in_range(store_message(&d), FLOOR + 1, FLOOR + 2);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_clock_counts_by_which_a_message_is_youngest),
+        cmocka_unit_test(the_slowest_clock_of_the_peers_gives_the_lag),
+        cmocka_unit_test(new_messages_get_stamps_above_the_floor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

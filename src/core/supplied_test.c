@@ -38,12 +38,36 @@ a_message_outside_the_log_waits_for_the_store(void **state)
     close_desk(&d);
 }
 
+/* Broken if subscriptions never hear of a supplied message, or hear of it before it is stored. */
+static void
+a_supplied_message_is_reported_once(void **state)
+{
+    struct desk d;
+    (void)state;
+    open_desk(&d);
+    assert_false(broker_has_supplied_from(d.b, (struct mark){9, 1}));
+    supplied_on_stored(&d.b->supplied, &(struct batch){.stream = 9, .first = 4, .count = 2});
+    assert_true(broker_has_supplied_from(d.b, (struct mark){9, 5}));
+    assert_false(broker_has_supplied_from(d.b, (struct mark){9, 6}));
+
+    d.b->gossip.latest_storing = 1;
+    turn(&d);
+    assert_int_equal(broker_past(d.b).arrivals, 0);
+    d.b->gossip.latest_storing = 0;
+    for (int turns = 0; turns < 2; turns++) {
+        turn(&d);
+        assert_int_equal(broker_past(d.b).arrivals, 1);
+    }
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_supplied_message_keeps_its_first_position),
         cmocka_unit_test(a_message_outside_the_log_waits_for_the_store),
+        cmocka_unit_test(a_supplied_message_is_reported_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
