@@ -1,5 +1,6 @@
 /* How a broker answers the TAKE of another broker: see "gives" in takeover.h. */
 #include "tests/takeover_kit.h"
+#include "core/types/types_record.h"
 
 static const struct handover session = {.kind = HANDOVER_SESSION, .stamp = 3};
 
@@ -336,6 +337,92 @@ a_dismissed_take_is_answered_with_the_replica(void **state)
     close_desk(&d);
 }
 
+/* The front has no session, and the ends of all sessions lie within the first `seq` messages. */
+static void
+give_nothing(struct desk *d, uint64_t seq, bool has_published)
+{
+    hand_over(d, take_from(LOWER, 9),
+              (struct client_given){.what          = &no_session,
+                                    .has_published = has_published,
+                                    .records       = STR("mqtt/c"),
+                                    .ends          = &VECTOR({STREAM, seq})});
+}
+
+/* Broken if a broker that lags resumes its copy of a session that has ended, or if it is told of
+ * records that have not ended, or of ends that it has. */
+static void
+an_empty_answer_names_the_ends_that_the_asker_lacks(void **state)
+{
+    (void)state;
+    const struct record rows[] = {
+        {STR("mqtt/c/1"), true, {STREAM, 1}, 11, .origin = STR("o:1")},
+        {STR("mqtt/c/2"), true, {STREAM, 2}, 12, .origin = STR("o:1")},
+        {STR("mqtt/c/3"), true, {STREAM, 3}, 13, .origin = STR("")},
+        {STR("mqtt/c/4"), false, {STREAM, 4}, 14, .origin = STR("o:1"), .body = STR("x")},
+        {STR("mqtt/c/5"), true, {STREAM + 1, 1}, 15, .origin = STR("retired:1")},
+    };
+    struct desk d;
+    open_with_peers(&d);
+    struct writer w = writer_of(STREAM);
+    get_push(&d, 1, write_batch(&w, (struct writing){.count = 4}));
+    store_answers_all(&d, ERR_OK);
+    get_heads(&d, 0, STREAM, 1);
+    give_nothing(&d, 3, false);
+    assert_null(last_frame(&d, 0, FRAME_GIVE));
+    const struct located_list *wanted = last_effect(&d, EFFECT_READ, 0)->read.read.want_ctx;
+    assert_true(str_eq(wanted->below, STR("mqtt/c")) && wanted->wants_ends);
+
+    struct page *page = page_without_messages(0);
+    page->records     = record_set_copy(&(struct record_set){.row = rows, .rows = 5});
+    answer_read(&d, page);
+    assert_int_equal(expect_given(&d)->kind, HANDOVER_NOTHING);
+    assert_true(str_eq(expect_given(&d)->body, STR("mqtt/c/2 12\nmqtt/c/3 0\n")));
+    close_desk(&d);
+}
+
+/* Broken if each new client of a cluster costs a read at every broker, or if the asker is not told
+ * of an end that has only just been published. */
+static void
+ends_are_read_only_if_the_asker_may_lack_one(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_with_peers(&d);
+    store_messages(&d, 3);
+    get_heads(&d, 0, STREAM, 3);
+    give_nothing(&d, 3, false);
+    assert_null(last_effect(&d, EFFECT_READ, 0));
+    assert_int_equal(expect_given(&d)->body.n, 0);
+
+    hand_over(&d, take_from(LOWER, 9),
+              (struct client_given){
+                  .what = &session, .records = STR("mqtt/c"), .ends = &VECTOR({STREAM, 4})});
+    assert_null(last_effect(&d, EFFECT_READ, 0));
+    assert_int_equal(expect_given(&d)->kind, HANDOVER_SESSION);
+
+    give_nothing(&d, 3, true);
+    answer_read(&d, page_without_messages(0));
+    assert_int_equal(expect_given(&d)->kind, HANDOVER_NOTHING);
+    close_desk(&d);
+}
+
+/* Broken if the ends that peers have named do not reach the front of the asking broker. */
+static void
+the_ends_of_all_empty_answers_are_passed_on(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_with_peers(&d);
+    const uint64_t id = start_take(&d).id;
+    get_give(&d, LOWER, id, &(struct handover){.body = STR("mqtt/c/1 11\n")});
+    get_give(&d, LOWER, id, &(struct handover){.body = STR("mqtt/c/1 11\n")});
+    get_give(&d, HIGHER, id, &(struct handover){.body = STR("mqtt/c/2 12\n")});
+    const struct client_taken *taken = expect_taken(&d);
+    assert_null(taken->what);
+    assert_true(str_eq(taken->ends, STR("mqtt/c/1 11\nmqtt/c/2 12\n")));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -354,6 +441,9 @@ main(void)
         cmocka_unit_test(only_the_sender_confirms_a_take_and_only_once),
         cmocka_unit_test(a_doubted_take_can_become_late),
         cmocka_unit_test(a_dismissed_take_is_answered_with_the_replica),
+        cmocka_unit_test(an_empty_answer_names_the_ends_that_the_asker_lacks),
+        cmocka_unit_test(ends_are_read_only_if_the_asker_may_lack_one),
+        cmocka_unit_test(the_ends_of_all_empty_answers_are_passed_on),
     };
     return cmocka_run_group_tests_name("broker_give", tests, NULL, NULL);
 }

@@ -493,6 +493,124 @@ an_earlier_replica_can_be_read_for_a_while(void **state)
     close_desk(&d);
 }
 
+/* The replicas that a visit has shown, and a copy of the last one. */
+struct orphans {
+    uint32_t        count;
+    uint64_t        key;
+    struct addr     from;
+    struct handover what;
+    struct mark     seen[2];
+    uint8_t         body[8];
+};
+
+static void
+keep_orphan(void *ctx, const struct orphaned_replica *r)
+{
+    struct orphans *all = ctx;
+    *all                = (struct orphans){all->count + 1, r->key, r->from, .what = *r->what};
+    assert_true(r->what->seen_count <= 2 && r->what->body.n <= sizeof all->body);
+    for (uint32_t i = 0; i < r->what->seen_count; i++)
+        all->seen[i] = r->what->seen[i];
+    all->what.seen   = all->seen;
+    all->what.body.p = memcpy(all->body, r->what->body.p, r->what->body.n);
+}
+
+static uint32_t
+count_orphans(const struct desk *d)
+{
+    struct orphans all = {0};
+    broker_visit_orphaned_replicas(d->b, keep_orphan, &all);
+    return all.count;
+}
+
+/* Broken if a stopping broker saves replicas that their broker will send again, or whose client has
+ * moved on, or if it loses the only copy of a client's handshakes. */
+static void
+only_a_replica_that_nobody_sends_again_is_an_orphan(void **state)
+{
+    (void)state;
+    struct desk           d;
+    const struct handover replica = session_of(NULL, 0);
+    open_linked(&d);
+    get_spare(&d, 0, 1, &replica);
+    assert_int_equal(count_orphans(&d), 0);
+    close_link(&d, 0);
+    assert_int_equal(count_orphans(&d), 1);
+    assert_non_null(broker_earlier_replica(d.b, KEY, replica.stamp + 1));
+    assert_int_equal(count_orphans(&d), 0);
+    close_desk(&d);
+}
+
+/* Broken if a client gets QoS 2 messages twice because its broker has died and this one has
+ * restarted.  The next process lacks the checkpoint, so it needs the client's whole vector. */
+static void
+an_orphaned_replica_outlasts_a_restart(void **state)
+{
+    (void)state;
+    struct desk           d;
+    struct orphans        saved      = {0};
+    const struct mark     checkpoint = {STREAM, 1}, beyond = {STREAM + 1, 4};
+    const struct handover replica = session_of(&beyond, 1);
+    open_linked(&d);
+    get_batch(&d, 1);
+    get(&d, 0,
+        &(struct frame){
+            .kind  = FRAME_PLACE,
+            .place = {.origin = STR("o:1"), .stamp = 7, .seen = &checkpoint, .count = 1}});
+    get_spare(&d, SPARE_BEHIND, 1, &replica);
+    close_link(&d, 0);
+    broker_visit_orphaned_replicas(d.b, keep_orphan, &saved);
+    assert_int_equal(saved.count, 1);
+    close_desk(&d);
+
+    open_linked(&d);
+    broker_restore_replica(d.b, &(struct orphaned_replica){saved.key, saved.from, &saved.what});
+    assert_true(broker_clock(d.b) >= replica.stamp);
+    const struct handover *restored = broker_earlier_replica(d.b, KEY, replica.stamp + 1);
+    assert_non_null(restored);
+    assert_true(str_eq(restored->body, replica.body));
+    assert_int_equal(restored->seen_count, 2);
+    assert_int_equal(mark_compare(restored->seen[0], checkpoint), 0);
+    assert_int_equal(mark_compare(restored->seen[1], beyond), 0);
+    close_desk(&d);
+}
+
+/* Broken if a saved replica replaces one that the peer has sent since, or belongs to no member. */
+static void
+a_stale_replica_is_not_restored(void **state)
+{
+    (void)state;
+    struct desk           d;
+    const struct handover fresh = session_of(NULL, 0);
+    const struct handover saved = {.kind = HANDOVER_LENT, .stamp = 40, .body = STR("saved")};
+    open_linked(&d);
+    broker_restore_replica(d.b, &(struct orphaned_replica){KEY, at_port(THIRD), &saved});
+    assert_null(broker_earlier_replica(d.b, KEY, 99));
+    get_spare(&d, 0, 1, &fresh);
+    broker_restore_replica(d.b, &(struct orphaned_replica){KEY, at_port(OTHER), &saved});
+    assert_true(str_eq(broker_earlier_replica(d.b, KEY, 99)->body, fresh.body));
+    assert_int_equal(d.b->takeover.replicas.used, 1);
+    close_desk(&d);
+}
+
+/* Broken if a peer's list of ended sessions does not reach the front, or deletes a replica. */
+static void
+a_list_of_ends_deletes_no_replica(void **state)
+{
+    (void)state;
+    struct desk           d;
+    const struct handover replica = session_of(NULL, 0);
+    const struct handover ends    = {.stamp = 60, .body = STR("mqtt/a 7\n")};
+    open_linked(&d);
+    get_spare(&d, 0, 1, &replica);
+    get_spare(&d, 0, 2, &ends);
+    assert_int_equal(d.last.at[0].kind, EFFECT_PEER_ENDS);
+    assert_true(str_eq(d.last.at[0].peer_ends, ends.body));
+    assert_true(spare_sent(&d, 0)->flags == SPARE_KEPT && spare_sent(&d, 0)->serial == 2);
+    assert_non_null(broker_earlier_replica(d.b, KEY, 99));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -512,6 +630,10 @@ main(void)
         cmocka_unit_test(the_question_ends_with_the_broker),
         cmocka_unit_test(who_is_asked_may_be_forgotten),
         cmocka_unit_test(a_replica_beyond_the_limit_is_not_acknowledged),
+        cmocka_unit_test(only_a_replica_that_nobody_sends_again_is_an_orphan),
+        cmocka_unit_test(an_orphaned_replica_outlasts_a_restart),
+        cmocka_unit_test(a_stale_replica_is_not_restored),
+        cmocka_unit_test(a_list_of_ends_deletes_no_replica),
     };
     return cmocka_run_group_tests_name("broker_spare", test, NULL, NULL);
 }
