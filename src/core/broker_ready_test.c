@@ -1,4 +1,5 @@
 #include "core/broker.h"
+#include "core/members/lag.h"
 #include "core/members/ready.h"
 
 #include "tests/broker_kit.h"
@@ -177,6 +178,122 @@ what_is_lost_is_not_waited_for_while_others_publish(void **state)
     close_desk(&d);
 }
 
+static uint8_t
+slot_of(const struct desk *d, uint16_t port)
+{
+    const struct addr addr = at_port(port);
+    return (uint8_t)roster_find(broker_roster(d->b), &addr);
+}
+
+static void
+open_beside_able_peer(struct desk *d)
+{
+    open_desk(d);
+    link_up(d, 0, A, 7);
+    announce(d, 0, 0, 0);
+    say_able(d, 0, A, 7, true);
+    settle(d);
+}
+
+/* Broken if a broker with a bad disk relies on a peer that cannot store, or does not notice that a
+ * peer has stored messages which it lacks. */
+static void
+a_standby_is_an_able_peer(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(9);
+    open_beside_able_peer(&d);
+    assert_int_equal(broker_standby(d.b, d.now), STANDBY_ABLE);
+    get_heads(&d, 0, 9, 1);
+    assert_int_equal(broker_standby(d.b, d.now), STANDBY_AHEAD);
+    get_push(&d, 0, write_one(&w));
+    assert_int_equal(broker_standby(d.b, d.now), STANDBY_AHEAD);
+    store_answers_all(&d, ERR_OK);
+    assert_int_equal(broker_standby(d.b, d.now), STANDBY_ABLE);
+    get_heads(&d, 0, 9, 2);
+    say_able(&d, 0, A, 7, false);
+    assert_int_equal(broker_standby(d.b, d.now), STANDBY_NONE);
+    close_desk(&d);
+}
+
+/* Broken if operators are told the wrong reason why a peer has given way, or none. */
+static void
+a_peer_tells_its_illness(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk(&d);
+    link_up(&d, 0, A, 7);
+    const uint8_t peer = slot_of(&d, A);
+    get(&d, 0, &(struct frame){.kind = FRAME_HEALTH, .health = {.keeps_stalling = true}});
+    say_able(&d, 0, A, 7, true);
+    assert_int_equal(broker_illness(d.b, peer), ILLNESS_NONE);
+    say_able(&d, 0, A, 7, false);
+    assert_int_equal(broker_illness(d.b, peer), ILLNESS_STALLING);
+    get(&d, 0, &(struct frame){.kind = FRAME_HEALTH, .health = {.is_slow = true}});
+    assert_int_equal(broker_illness(d.b, peer), ILLNESS_SLOW);
+    get(&d, 0, &(struct frame){.kind = FRAME_HEADS, .heads = {.flags = HEADS_NO_STORE}});
+    turn(&d);
+    assert_int_equal(broker_illness(d.b, peer), ILLNESS_NO_STORE);
+    close_link(&d, 0);
+    assert_int_equal(broker_illness(d.b, peer), ILLNESS_NONE);
+    close_desk(&d);
+}
+
+/* Broken if peers go on relying on a broker whose disk hangs, or never do so again. */
+static void
+peers_hear_at_once_of_a_hanging_disk(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_beside_able_peer(&d);
+    for (int hangs = 1; hangs >= 0; hangs--) {
+        forget_seen(&d);
+        step(&d, &(struct fact){.kind = FACT_ROOM, .room = {.enough = true, .hangs = hangs}});
+        turn(&d);
+        assert_int_equal(is(&d).disk_hangs, hangs);
+        assert_int_equal(broker_illness(d.b, ROSTER_SELF), hangs ? ILLNESS_NO_STORE : ILLNESS_NONE);
+        assert_non_null(sent(&d, 0, FRAME_HEADS));
+        assert_int_equal(sent(&d, 0, FRAME_HEADS)->a & HEADS_NO_STORE, hangs ? HEADS_NO_STORE : 0);
+    }
+    close_desk(&d);
+}
+
+/* The peer stays in touch, and announces nothing new. */
+static void
+pass_in_touch(struct desk *d, uint64_t ms)
+{
+    for (uint64_t gone = 0; gone < ms; gone += 500) {
+        say_able(d, 0, A, 7, true);
+        pass(d, 500);
+        settle(d);
+    }
+}
+
+/* Broken if a peer that does not fetch a message passes for healthy, or stays ill for ever. */
+static void
+a_peer_that_lacks_a_message_for_long_is_behind(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_beside_able_peer(&d);
+    publish(&d, "x");
+    turn(&d);
+    store_answers_all(&d, ERR_OK);
+    const struct mark message = seen_nth(&d, EFFECT_ANSWER, 0)->mark;
+    pass_in_touch(&d, LAG_BEHIND_MS - 1000);
+    assert_false(broker_is_link_behind(d.b, 0));
+    pass_in_touch(&d, 4000);
+    assert_true(broker_is_link_behind(d.b, 0));
+    assert_false(broker_is_link_behind(d.b, 1));
+    assert_int_equal(broker_illness(d.b, slot_of(&d, A)), ILLNESS_BEHIND);
+    get_heads(&d, 0, message.stream, message.seq);
+    pass_in_touch(&d, LAG_LEVEL_MS);
+    assert_false(broker_is_link_behind(d.b, 0));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -185,6 +302,10 @@ main(void)
         cmocka_unit_test(a_full_disk_matters_where_another_is_able),
         cmocka_unit_test(what_is_lost_is_known_though_others_read),
         cmocka_unit_test(what_is_lost_is_not_waited_for_while_others_publish),
+        cmocka_unit_test(a_standby_is_an_able_peer),
+        cmocka_unit_test(a_peer_tells_its_illness),
+        cmocka_unit_test(peers_hear_at_once_of_a_hanging_disk),
+        cmocka_unit_test(a_peer_that_lacks_a_message_for_long_is_behind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* Tests of when brokers write and compare records. */
 #include "core/broker.h"
+#include "core/broker_deletions.h"
 #include "core/broker_part.h"
 #include "core/gossip/compare.h"
 #include "tests/broker_kit.h"
@@ -234,6 +235,28 @@ a_record_behind_an_offered_gap_is_compared(void **state)
     }
 }
 
+/* Broken if alarms or new kinds of deletions are used beside a member that does not know them, even
+ * one that is away, or if they stay off after its upgrade. */
+static void
+capabilities_are_remembered_until_the_member_restarts(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk(&d);
+    assert_true(broker_may_alarm(d.b));
+    link_of_release(&d, 0, 3000, 7, CAN_RECORDS);
+    const uint8_t slot = d.b->link[0].member;
+    close_link(&d, 0);
+    assert_int_equal(broker_member_capabilities(d.b, slot), CAN_RECORDS);
+    assert_false(broker_may_alarm(d.b));
+    assert_false(broker_knows_deletion_kinds(d.b, slot));
+    link_of_release(&d, 0, 3000, 8, CAN_ALARMS | CAN_KINDS);
+    assert_int_equal(broker_member_capabilities(d.b, slot), CAN_ALARMS | CAN_KINDS);
+    assert_true(broker_may_alarm(d.b));
+    assert_true(broker_knows_deletion_kinds(d.b, slot));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -245,6 +268,7 @@ main(void)
         cmocka_unit_test(a_record_older_than_what_is_gone_is_compared),
         cmocka_unit_test(a_digest_and_its_late_text_are_compared),
         cmocka_unit_test(a_record_behind_an_offered_gap_is_compared),
+        cmocka_unit_test(capabilities_are_remembered_until_the_member_restarts),
     };
     return cmocka_run_group_tests_name("broker_records", test, NULL, NULL);
 }
