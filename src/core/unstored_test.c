@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "core/broker_deletions.h"
 #include "core/broker_part.h"
 #include "core/retained_snapshot.h"
 #include "core/types/types_retained.h"
@@ -543,6 +544,152 @@ the_stream_decides_between_equal_stamps(void **state)
     assert_false(retained_is_older(&b, &a));
 }
 
+/* A subscriber would miss the retained message of a topic, or wait for one that will never come. */
+static void
+a_waiting_message_can_be_asked_for(void **state)
+{
+    struct unstored_fixture *f = *state;
+    assert_false(unstored_is_waiting(f->d.b, STR("")));
+    set_room(f, false);
+    publish_deferred(f, "a", STATE, "1");
+    publish_deferred(f, "b", PLAIN, "2");
+    turn(&f->d);
+    assert_true(unstored_is_waiting(f->d.b, STR("a")));
+    assert_true(unstored_is_waiting(f->d.b, STR("")));
+    assert_false(unstored_is_waiting(f->d.b, STR("b")));
+    set_room(f, true);
+    commit_all(f);
+    assert_false(unstored_is_waiting(f->d.b, STR("a")));
+}
+
+/* The copy of an old reading would pass for the newest one. */
+static void
+a_copy_says_that_a_newer_message_was_not_retained(void **state)
+{
+    struct unstored_fixture *f = *state;
+    for (int is_outdated = 0; is_outdated < 2; is_outdated++) {
+        set_room(f, false);
+        publish_deferred(f, "a", STATE, "20");
+        publish_deferred(f, is_outdated ? "a" : "b", PLAIN, "35");
+        turn(&f->d);
+        set_room(f, true);
+        commit_all(f);
+        const struct msg *copy = last_batch(f)->msg;
+        assert_true(str_eq(copy->body, STR("20")));
+        assert_int_equal(headers_have_line(copy->headers, STR(OUTDATED_HEADER)), is_outdated);
+    }
+}
+
+/* The peer pushes a retained message while the disk is full, and then its link closes. */
+static void
+lose_sender_of_state(struct unstored_fixture *f)
+{
+    set_room(f, false);
+    get_push(&f->d, 0, seal_at_peer(f, 5, STATE, "1"));
+    close_link(&f->d, 0);
+    set_room(f, true);
+    commit_all(f);
+}
+
+static void
+forget_peer(struct unstored_fixture *f)
+{
+    const struct fact forget = {.kind = FACT_FORGET, .forget = {at_port(PEER_PORT)}};
+    assert_int_equal(step(&f->d, &forget), ERR_OK);
+}
+
+/* Leaves enough time for a copy whose turn comes after that of its sender. */
+static void
+wait_for_turn(struct unstored_fixture *f)
+{
+    pass(&f->d, 2 * COPY_CHECK_MS + COPY_TURN_MS);
+    commit_all(f);
+}
+
+/* The history would show a message twice that is on a peer's disk, or would lose it with the peer.
+ */
+static void
+a_message_with_an_id_waits_for_its_absent_sender(void **state)
+{
+    struct unstored_fixture *f = *state;
+    lose_sender_of_state(f);
+    wait_for_turn(f);
+    assert_int_equal(f->d.b->journal.lsn, 0);
+    assert_string_equal(list_states(f), "1");
+    forget_peer(f);
+    wait_for_turn(f);
+    assert_int_equal(f->d.b->journal.durable_lsn, 1);
+    assert_int_equal(last_batch(f)->lamport_first, 5);
+}
+
+/* A message that was deleted by its id would return as a copy with another id. */
+static void
+a_deleted_message_gets_no_copy(void **state)
+{
+    struct unstored_fixture *f   = *state;
+    struct deletions        *set = deletions_parse(STR("\n\n0000000000000007-1"));
+    broker_set_deletions(f->d.b, set);
+    blob_drop(set);
+    lose_sender_of_state(f);
+    forget_peer(f);
+    wait_for_turn(f);
+    assert_int_equal(f->d.b->journal.lsn, 0);
+    assert_false(unstored_is_waiting(f->d.b, STR("t")));
+}
+
+/* A rolling restart would lose a retained message that only the stopping broker holds. */
+static void
+a_stop_waits_until_the_peer_has_the_copy(void **state)
+{
+    struct unstored_fixture *f = *state;
+    push_live_state(f, 5, "1");
+    assert_int_equal(store_due(f), 0);
+    step(&f->d, &(struct fact){.kind = FACT_STOP});
+    assert_true(unstored_copies_delay_stop(f->d.b));
+    assert_int_equal(unstored_copies_deadline(f->d.b).ms, f->d.now.ms + COPY_STOP_TURN_MS);
+    const struct mono stop_by = mono_after(f->d.now, COPY_STOP_MS);
+    pass(&f->d, COPY_STOP_TURN_MS);
+    commit_all(f);
+    assert_int_equal(f->d.b->journal.durable_lsn, 1);
+    assert_true(unstored_copies_delay_stop(f->d.b));
+    assert_int_equal(unstored_copies_deadline(f->d.b).ms, stop_by.ms);
+    get_heads(&f->d, 0, last_batch(f)->stream, 1);
+    assert_false(unstored_copies_delay_stop(f->d.b));
+    assert_int_equal(unstored_copies_deadline(f->d.b).ms, MONO_NEVER.ms);
+}
+
+/* A peer that does not fetch the copy would keep the broker from stopping. */
+static void
+copies_delay_a_stop_only_briefly(void **state)
+{
+    struct unstored_fixture *f = *state;
+    push_live_state(f, 5, "1");
+    step(&f->d, &(struct fact){.kind = FACT_STOP});
+    pass(&f->d, COPY_STOP_MS - 1);
+    commit_all(f);
+    assert_true(unstored_copies_delay_stop(f->d.b));
+    pass(&f->d, 1);
+    assert_false(unstored_copies_delay_stop(f->d.b));
+}
+
+/* A peer without room would never hear of the copy, and would store a second one later. */
+static void
+a_copy_is_pushed_to_a_peer_without_room(void **state)
+{
+    struct unstored_fixture *f = *state;
+    get(&f->d, 0,
+        &(struct frame){.kind  = FRAME_HEADS,
+                        .heads = {.flags = HEADS_NO_STORE | HEADS_CATCHING_UP}});
+    set_room(f, false);
+    publish_deferred(f, "a", STATE, "1");
+    turn(&f->d);
+    set_room(f, true);
+    assert_int_equal(store_due(f), 1);
+    store_answers_all(&f->d, ERR_OK);
+    assert_int_equal(count_sent(&f->d, 0, FRAME_PUSH), 1);
+    assert_int_equal(sent(&f->d, 0, FRAME_PUSH)->mark.stream, last_batch(f)->stream);
+}
+
 int
 main(void)
 {
@@ -582,6 +729,20 @@ main(void)
                                         close_fixture),
         cmocka_unit_test_setup_teardown(a_snapshot_leaves_doubtful_messages_to_the_disk,
                                         open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(a_waiting_message_can_be_asked_for, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_copy_says_that_a_newer_message_was_not_retained,
+                                        open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(a_message_with_an_id_waits_for_its_absent_sender,
+                                        open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(a_deleted_message_gets_no_copy, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_stop_waits_until_the_peer_has_the_copy, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(copies_delay_a_stop_only_briefly, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_copy_is_pushed_to_a_peer_without_room, open_fixture,
+                                        close_fixture),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests_name("unstored", test, NULL, NULL);
