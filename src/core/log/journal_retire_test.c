@@ -349,6 +349,50 @@ retired_streams_are_limited(void **state)
     assert_int_equal(blob_bytes_used(), 0);
 }
 
+static bool
+tell_retired(struct lab *l, uint64_t head)
+{
+    return journal_told_retired(&l->j, &(struct retired){S, head, .stamp = 10 * head}, 0);
+}
+
+/* Broken if subscribers are not told of the messages that only a peer had when a stream ended, or
+ * if an earlier end replaces a later one. */
+static void
+the_highest_head_of_a_retired_stream_is_remembered(void **state)
+{
+    (void)state;
+    struct lab l;
+    open_lab(&l, true);
+    assert_true(tell_retired(&l, HEAD + 2));
+    retire(&l, S);
+    assert_int_equal(journal_retired(&l.j, S)->head, HEAD + 2);
+
+    const uint64_t retirements = l.j.retirements;
+    assert_false(tell_retired(&l, HEAD + 1));
+    assert_int_equal(l.j.retirements, retirements);
+    assert_true(tell_retired(&l, HEAD + 5));
+    assert_int_equal(journal_retired(&l.j, S)->head, HEAD + 5);
+    assert_int_equal(journal_retired(&l.j, S)->stamp, 10 * (HEAD + 5));
+    assert_true(l.j.retirements > retirements); /* so the other peers hear of it */
+    close_lab(&l);
+}
+
+/* Broken if a cursor that has dropped a stream at an early head skips the messages after it. */
+static void
+a_stream_that_goes_on_keeps_its_lowest_retired_head(void **state)
+{
+    (void)state;
+    static const uint64_t told[] = {2, 1, 2}, kept[] = {2, 1, 1};
+    struct lab            l;
+    open_lab(&l, false);
+    for (size_t i = 0; i < sizeof told / sizeof *told; i++) {
+        assert_false(tell_retired(&l, told[i]));
+        assert_int_equal(journal_retired_head(&l.j, journal_find(&l.j, S))->head, kept[i]);
+    }
+    assert_int_equal(judge_next(&l), VERDICT_STORE);
+    close_lab(&l);
+}
+
 int
 main(void)
 {
@@ -363,6 +407,8 @@ main(void)
         cmocka_unit_test(an_overdue_stream_is_a_gap_only_for_readers_of_gaps),
         cmocka_unit_test(waivers_are_forgotten),
         cmocka_unit_test(retired_streams_are_limited),
+        cmocka_unit_test(the_highest_head_of_a_retired_stream_is_remembered),
+        cmocka_unit_test(a_stream_that_goes_on_keeps_its_lowest_retired_head),
     };
     return cmocka_run_group_tests_name("journal_retire", test, NULL, NULL);
 }

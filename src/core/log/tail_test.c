@@ -1,5 +1,6 @@
 #include "core/log/tail.h"
 
+#include "core/types/types_points.h"
 #include "tests/core_kit.h"
 
 /* Broken when a reader in memory gets another message than the log has at this lsn. */
@@ -146,6 +147,50 @@ what_is_mended_is_bounded_too(void **state)
     assert_int_equal(blob_bytes_used(), 0);
 }
 
+/* Broken if readers in memory get the rulings of another batch, or ones that have changed since. */
+static void
+the_newest_item_gets_a_copy_of_the_rulings(void **state)
+{
+    (void)state;
+    struct tail    t;
+    struct writer  w       = writer_of(7);
+    struct rulings rulings = {{RULING_OUTRANKED}};
+    tail_init(&t, 1, SIZE_MAX);
+    push(&t, &w, 1);
+    push(&t, &w, 1);
+    tail_set_rulings(&t, &rulings);
+    rulings = (struct rulings){0};
+    push(&t, &w, 1);
+    for (uint64_t lsn = 1; lsn <= 3; lsn++)
+        assert_int_equal(rulings_at(tail_at(&t, lsn)->rulings, 0),
+                         lsn == 2 ? RULING_OUTRANKED : RULING_NONE);
+    tail_fini(&t);
+}
+
+/* Broken if an import, which no subscriber reads, fills all the memory that the tail may have. */
+static void
+imported_points_do_not_make_a_large_tail_larger(void **state)
+{
+    enum { BODY_BYTES = 200000, LARGE_BYTES = 5 << 20 };
+    (void)state;
+    struct tail   t;
+    struct writer w = writer_of(7);
+    tail_init(&t, 1, SIZE_MAX);
+    while (t.bytes < LARGE_BYTES)
+        push(&t, &w, BODY_BYTES);
+    assert_non_null(tail_at(&t, 1));
+    const size_t before = t.bytes;
+    for (int i = 0; i < 3; i++) {
+        struct batch *b =
+            write_batch(&w, (struct writing){.topic = POINTS_TOPIC, .body_n = BODY_BYTES});
+        tail_push(&t, b, false);
+        assert_ptr_equal(tail_at(&t, t.lsn_end - 1)->batch, b);
+        assert_true(t.bytes <= before);
+        blob_drop(b);
+    }
+    tail_fini(&t);
+}
+
 int
 main(void)
 {
@@ -154,6 +199,8 @@ main(void)
         cmocka_unit_test(is_bounded_by_bytes),
         cmocka_unit_test(what_is_gone_from_the_log_is_gone_here),
         cmocka_unit_test(what_is_mended_is_bounded_too),
+        cmocka_unit_test(the_newest_item_gets_a_copy_of_the_rulings),
+        cmocka_unit_test(imported_points_do_not_make_a_large_tail_larger),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
