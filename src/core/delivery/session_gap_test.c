@@ -689,6 +689,31 @@ exact_topics_are_said_to_the_reader(void **state)
     }
 }
 
+/* Broken if a subscriber is not told of the end of a stream that never came here, if its gap
+ * includes messages that it has read, or if it gets a gap although it has read all elsewhere. */
+static void
+a_stream_that_ended_further_on_leaves_a_gap(void **state)
+{
+    (void)state;
+    static const uint64_t stream = 3;
+    struct desk           d;
+    struct writer         w = writer_of(stream);
+    open_desk(&d, 1 << 20);
+    store(&d, write_batch(&w, (struct writing){.count = 2}));
+    struct session *here  = subscribe_at(&d, "t", &VECTOR({stream, 2}));
+    struct session *ahead = subscribe_at(&d, "t", &VECTOR({stream, 5}));
+    assert_quiet(&d, here);
+    assert_quiet(&d, ahead);
+    assert_true(
+        journal_told_retired(&d.j, &(struct retired){.id = stream, .head = 5, .stamp = 5}, 0));
+    disk_retains(&d, 2);
+    core_hears(&d, &stream, 1);
+    assert_gap(&d, here, stream, 3, 5);
+    assert_quiet(&d, here);
+    assert_quiet(&d, ahead);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -714,6 +739,7 @@ main(void)
         cmocka_unit_test(a_stream_is_retired_under_others),
         cmocka_unit_test(cursors_shrink),
         cmocka_unit_test(exact_topics_are_said_to_the_reader),
+        cmocka_unit_test(a_stream_that_ended_further_on_leaves_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -378,6 +378,106 @@ a_sweep_is_followed_by_a_rest(void **state)
     mem_free(c);
 }
 
+static void
+store_topic(struct crowd *c, struct writer *w, const char *topic, uint32_t count)
+{
+    store(&c->d, write_batch(w, (struct writing){.topic = topic, .count = count}));
+}
+
+/* Runs turns until the session has something other than BUSY. */
+static enum err
+pull_in_turns(struct crowd *c, struct session *s, struct entry *e)
+{
+    enum err err;
+    for (int turns = 0; (err = session_pull(&c->d.all, s, &c->d.j, e)) == ERR_BUSY; turns++) {
+        assert_true(turns < 100);
+        c->now.ms += SWEEP_REST_MS_MAX;
+        take_turn(c);
+    }
+    return err;
+}
+
+/* Broken if a member is not told of the messages that retention removes under the sweep, or if a
+ * member that is further on is told of a gap or misses a message. */
+static void
+retention_during_a_sweep_becomes_a_gap(void **state)
+{
+    (void)state;
+    struct crowd   *c = mem_new(sizeof *c);
+    struct writer   w = writer_of(7);
+    struct session *s[SWEEP_READERS];
+    struct read     r;
+    struct entry    e;
+    open_crowd(c, 1, 0);
+    store_topic(c, &w, "t/0", 4);
+    store_topic(c, &w, "t/0", 1);
+    store_topic(c, &w, "noise/x", 1);
+    for (uint32_t i = 0; i < SWEEP_READERS; i++)
+        s[i] = begin_lagging(c, "t/#", i == 0 ? 1 : 5);
+    sweep_gather_readers(&c->d.all);
+    assert_true(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
+    retain(&c->d, 4);
+    r.lsn  = 5; /* the store begins at its oldest message, and names no gaps for a sweep */
+    r.have = c->d.floors;
+    sweep_on_page(&c->d.all, page_of(&c->d, &r));
+
+    assert_int_equal(pull_in_turns(c, s[0], &e), ERR_OK);
+    assert_true(e.mark.seq == 1 && e.gap_to == 4);
+    for (uint32_t i = 0; i < SWEEP_READERS; i++) {
+        assert_int_equal(pull_in_turns(c, s[i], &e), ERR_OK);
+        assert_true(e.mark.seq == 5 && e.gap_to == 0);
+        assert_int_equal(pull_in_turns(c, s[i], &e), ERR_MORE);
+    }
+    close_desk(&c->d);
+    mem_free(c);
+}
+
+/* Broken if a session waits for ever because its position leaves the memory while it is queued for
+ * the tail sweep. */
+static void
+a_member_that_falls_out_of_the_tail_reads_the_disk(void **state)
+{
+    (void)state;
+    struct crowd *c = mem_new(sizeof *c);
+    struct writer w = writer_of(7);
+    struct entry  e;
+    open_crowd(c, 1, 1 << 20);
+    while (c->d.j.lsn < 2 * (SWEEP_MISSED + SWEEP_LEFT))
+        store_topic(c, &w, "noise/x", 16);
+    store_topic(c, &w, "t/0", 1);
+    struct session *s = begin_lagging(c, "t/#", 1);
+    tail_trim(&c->d.j.tail, 0);
+    assert_int_equal(pull_in_turns(c, s, &e), ERR_OK);
+    assert_int_equal(e.lsn, c->d.j.lsn);
+    assert_true(c->reads > 0);
+    close_desk(&c->d);
+    mem_free(c);
+}
+
+/* Broken if a member gets a message once for each of its filters that match. */
+static void
+overlapping_filters_get_a_message_once(void **state)
+{
+    (void)state;
+    const struct str filters[] = {STR("t/#"), STR("+/0")};
+    struct crowd    *c         = mem_new(sizeof *c);
+    struct writer    w         = writer_of(7);
+    struct session  *s;
+    struct entry     e;
+    open_crowd(c, 1, 1 << 20);
+    while (c->d.j.lsn < 2 * (SWEEP_MISSED + SWEEP_LEFT))
+        store_topic(c, &w, "noise/x", 16);
+    store_topic(c, &w, "t/0", 1);
+    assert_int_equal(session_open(&c->d.all, filters, 2, 1, &s), ERR_OK);
+    session_start_lsn(&c->d.all, s, &c->d.j, 1);
+    assert_int_equal(session_pull(&c->d.all, s, &c->d.j, &e), ERR_BUSY);
+    assert_int_equal(pull_in_turns(c, s, &e), ERR_OK);
+    assert_int_equal(e.lsn, c->d.j.lsn);
+    assert_int_equal(pull_in_turns(c, s, &e), ERR_MORE);
+    close_desk(&c->d);
+    mem_free(c);
+}
+
 int
 main(void)
 {
@@ -390,6 +490,9 @@ main(void)
         cmocka_unit_test(long_messages_are_not_copied),
         cmocka_unit_test(what_is_found_has_a_limit),
         cmocka_unit_test(a_sweep_is_followed_by_a_rest),
+        cmocka_unit_test(retention_during_a_sweep_becomes_a_gap),
+        cmocka_unit_test(a_member_that_falls_out_of_the_tail_reads_the_disk),
+        cmocka_unit_test(overlapping_filters_get_a_message_once),
     };
     return cmocka_run_group_tests_name("sweep", tests, NULL, NULL);
 }
