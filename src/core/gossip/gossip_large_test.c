@@ -1,7 +1,9 @@
 /* Tests of large messages on links that break before the message has arrived. */
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
+#include "core/types/types_erased.h"
 #include "core/types/types_large.h"
+#include "core/types/types_points.h"
 #include "core/types/types_replaced.h"
 #include "core/types/vector.h"
 #include "tests/gossip_kit.h"
@@ -200,6 +202,42 @@ a_smaller_one_that_is_through_waits_no_more(void **state)
     lab_close(&l);
 }
 
+/* Broken if a broker of an older release takes a packed write for an empty one, if it refuses the
+ * batch for its chain, or if a broker that knows packed writes does not get them. */
+static void
+an_older_peer_gets_packed_writes_as_erased(void **state)
+{
+    (void)state;
+    const struct msg packed = {.topic   = STR(POINTS_TOPIC),
+                               .headers = STR(POINTS_FILTER_HEADER "$influx/#\n"),
+                               .body    = STR("lines")};
+    const struct msg msg[]  = {packed, {.topic = STR("t"), .body = STR("plain")}, packed};
+    struct desk      d;
+    open_desk(&d);
+    struct batch *b = batch_make(&(struct batch_parts){.stream        = STREAM,
+                                                       .first         = 1,
+                                                       .lamport_first = 1,
+                                                       .origin        = STR("a:1"),
+                                                       .msg           = msg,
+                                                       .count         = 3});
+    link_up(&d, 0);
+    struct gossip_link *link = &d.g.link[0];
+    link->peer.capabilities  = CAPABILITIES;
+    assert_ptr_equal(link_fit(&d.g, link, &d.out, b), b);
+
+    link->peer.capabilities   = CAPABILITIES & ~(uint32_t)CAN_0_5_0;
+    const struct batch *given = link_fit(&d.g, link, &d.out, b);
+    assert_memory_equal(&given->chain, &b->chain, sizeof b->chain);
+    assert_true(str_eq(given->msg[1].body, STR("plain")));
+    for (uint32_t i = 0; i < 3; i += 2) {
+        assert_int_equal(given->msg[i].flags & MSG_ERASED, MSG_ERASED);
+        assert_int_equal(given->msg[i].body.n, 0);
+        assert_memory_equal(&given->msg[i].digest, &b->msg[i].digest, sizeof b->msg[i].digest);
+    }
+    blob_drop(b);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -209,6 +247,7 @@ main(void)
         cmocka_unit_test(who_gets_one_is_sent_the_next_whole),
         cmocka_unit_test(what_retention_took_is_on_its_way_no_more),
         cmocka_unit_test(a_smaller_one_that_is_through_waits_no_more),
+        cmocka_unit_test(an_older_peer_gets_packed_writes_as_erased),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

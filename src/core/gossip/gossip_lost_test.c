@@ -140,6 +140,35 @@ a_gap_names_who_published(void **state)
     expect_origin(true, STR("host:3000"));
 }
 
+/* Broken if the end of a stream never arrives because the peer that has retired it has returned
+ * with an older disk, or if a stream is revived while a member has really removed its end. */
+static void
+a_retired_stream_is_revived_if_all_peers_have_its_end(void **state)
+{
+    (void)state;
+    const uint32_t peers = 1u << 1 | 1u << 2;
+    struct desk    d;
+    struct writer  a = writer_of(A);
+    open_with(&d, 2);
+    journal_put(&d.j, write_one(&a));
+    assert_true(journal_told_retired(&d.j, &(struct retired){A, 3, .stamp = 3}, 0));
+    const struct stream *s = journal_find(&d.j, A);
+    get_floor(&d, 0, A, 0, 3);
+    gossip_revive_unretired(IN(&d), peers);
+    assert_true(stream_is_closed(s));
+    get_floor(&d, 1, A, 3, 3);
+    gossip_revive_unretired(IN(&d), peers);
+    assert_true(stream_is_closed(s));
+
+    gossip_link_down(&d.g, &d.j, 1, d.now);
+    link_up(&d, 1);
+    get_floor(&d, 1, A, 0, 3);
+    gossip_revive_unretired(IN(&d), peers);
+    assert_false(stream_is_closed(s));
+    assert_int_equal(gossip_lack(&d.g), 2);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -148,6 +177,7 @@ main(void)
         cmocka_unit_test(what_was_waived_is_named_once_all_are_there),
         cmocka_unit_test(a_stream_may_go_on_behind_what_is_lost),
         cmocka_unit_test(a_gap_names_who_published),
+        cmocka_unit_test(a_retired_stream_is_revived_if_all_peers_have_its_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* Of core/gossip/gossip.h: what gaps that are taken owe, so that no effect comes before its cause.
  */
+#include "core/types/vector.h"
 #include "tests/gap_kit.h"
 
 /* ---- two that have each lost what the other keeps ---- */
@@ -311,6 +312,85 @@ the_end_of_a_gap_is_told_with_the_head(void **state)
     close_desk(&d);
 }
 
+/* Broken if the deps of a gap are out of order, so that peers refuse it, because the broker has
+ * heard of a stream with a higher id first. */
+static void
+a_gap_owes_its_marks_in_the_order_of_their_streams(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer s = gone_upto(7, 40);
+    open_with(&d, 1);
+    get_heads(&d, 0, 0, 11, 6);
+    const struct head x[] = {{7, 41, 40, 0, 0}, {9, 3, 2, 0, 0}, {11, 6, 5, 0, 0}};
+    gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 3, {0}}, d.now);
+    struct frame_gap gap = gap_upto(&s, 1, &nothing);
+    assert_int_equal(get_gap(&d, 0, &gap), ERR_OK);
+    judge(&d);
+    assert_owed(taken(&d, 0), &VECTOR({9, 2}, {11, 5}));
+    commit_all(&d);
+    close_desk(&d);
+}
+
+/* Broken if a gap that owes more marks than a frame takes crashes the broker, is stored without
+ * some of them, or keeps other gaps from being taken. */
+static void
+a_gap_that_owes_too_much_is_not_taken(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer s = gone_upto(7, 40), t = gone_upto(9, 30);
+    struct vector deps = {0};
+    for (uint64_t i = 0; i < STREAMS_MAX; i++)
+        assert_int_equal(vector_raise(&deps, (struct mark){100 + i, 1}), ERR_OK);
+    open_with(&d, 1);
+    const struct head x[] = {{7, 41, 40, 0, 0}, {9, 31, 30, 0, 0}, {11, 6, 5, 0, 0}};
+    gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 3, {0}}, d.now);
+    struct frame_gap large = gap_upto(&s, 1, &deps), small = gap_upto(&t, 1, &nothing);
+    assert_int_equal(get_gap(&d, 0, &large), ERR_OK);
+    assert_int_equal(get_gap(&d, 0, &small), ERR_OK);
+    judge(&d);
+    assert_taken(&d, 0, 9, 1, 30);
+    assert_owed(taken(&d, 0), &VECTOR({7, 40}, {11, 5}));
+    assert_null(taken(&d, 1));
+    assert_int_equal(held(&d, 7), 0);
+    commit_all(&d);
+    vector_fini(&deps);
+    close_desk(&d);
+}
+
+/* Broken if thousands of gaps that each owe thousands of marks make a commit without a limit, or if
+ * the gaps in it do not owe the streams of those that are left for later. */
+static void
+gaps_that_do_not_fit_into_the_commit_are_owed(void **state)
+{
+    enum { STREAMS = 3000, OFFERED = 1400 };
+    (void)state;
+    struct desk  d;
+    struct head *heads = mem_new(STREAMS * sizeof *heads);
+    for (uint32_t i = 0; i < STREAMS; i++)
+        heads[i] = (struct head){.stream = i + 1, .head = 2, .floor = 1};
+    open_with(&d, 1);
+    gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, heads, STREAMS, {0}},
+                    d.now);
+    for (uint64_t stream = 1; stream <= OFFERED; stream++) {
+        const struct writer    w   = gone_upto(stream, 1);
+        const struct frame_gap gap = gap_upto(&w, 1, &nothing);
+        assert_int_equal(get_gap(&d, 0, &gap), ERR_OK);
+    }
+    judge(&d);
+    uint32_t count = 0;
+    while (taken(&d, count))
+        count++;
+    assert_in_range(count, 1, OFFERED - 1);
+    assert_int_equal(taken(&d, 0)->deps_count, STREAMS - count);
+    assert_true(count * (STREAMS - count) * sizeof(struct mark) <= COMMITS_BYTES_MAX);
+    assert_int_equal(d.g.offers.used, OFFERED - count);
+    commit_all(&d);
+    mem_free(heads);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -323,6 +403,9 @@ main(void)
         cmocka_unit_test(what_is_in_hand_may_show_that_nothing_is_owed),
         cmocka_unit_test(a_gap_in_the_log_is_no_copy),
         cmocka_unit_test(the_end_of_a_gap_is_told_with_the_head),
+        cmocka_unit_test(a_gap_owes_its_marks_in_the_order_of_their_streams),
+        cmocka_unit_test(a_gap_that_owes_too_much_is_not_taken),
+        cmocka_unit_test(gaps_that_do_not_fit_into_the_commit_are_owed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
