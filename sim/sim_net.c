@@ -326,7 +326,7 @@ net_event(struct sim *s, const struct event *e)
         return;
     case EVENT_GOOD:
         c = find(s, e->conn);
-        if (s->now_ms >= c->stall_ms[0] && s->now_ms >= c->stall_ms[1] && c->good_ms == 0)
+        if (c->good_ms == 0)
             reach_begin(s, c);
         return;
     case EVENT_WAKE:

@@ -12,8 +12,9 @@ enum { TOLD_MS = 6500, COMMIT_MS = 1000, WAIT_DEFAULT_MS = 10000 };
 void
 reach_begin(const struct sim *s, struct sim_conn *c)
 {
-    bool heard = !s->node[c->node[0]].paused && !s->node[c->node[1]].paused;
-    if (!c->dead && !c->slow && c->open[0] && c->open[1])
+    bool heard      = !s->node[c->node[0]].paused && !s->node[c->node[1]].paused;
+    bool is_stalled = c->stall_ms[0] > s->now_ms || c->stall_ms[1] > s->now_ms;
+    if (!c->dead && !c->slow && !is_stalled && c->open[0] && c->open[1])
         c->good_ms = heard ? s->now_ms : 0;
 }
 
