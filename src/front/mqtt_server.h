@@ -199,6 +199,10 @@ struct buf *mqtt_server_state_rows(struct mqtt_server *mqtt);
 /* Reports that such a message is on disk. */
 void mqtt_server_on_state_stored(struct mqtt_server *mqtt, const struct msg *m,
                                  bool is_from_this_process);
+/* Reports a message that a peer has supplied because it has left that peer's log.  If it is a will,
+ * it may be false, and need an answer.  A birth is no news, since peers supply even outdated ones.
+ */
+void mqtt_server_on_state_supplied(struct mqtt_server *mqtt, const struct msg *m);
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"

@@ -393,9 +393,8 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         r.origin  = st ? st->origin : STR("");
         dispatch_record(s, &r, b->msg[i].headers, false);
     }
-    /* A peer supplies a retained state that has left its log. */
-    if (c->kind == COMMIT_LATEST && is_state_message(&b->msg[0]))
-        mqtt_server_on_state_stored(s->mqtt, &b->msg[0], false);
+    for (uint32_t i = 0; c->kind == COMMIT_LATEST && i < b->count; i++)
+        mqtt_server_on_state_supplied(s->mqtt, &b->msg[i]);
     for (uint32_t i = 0; c->kind == COMMIT_RECORDS && i < c->records->rows; i++) {
         const struct record *r = &c->records->row[i];
         dispatch_record(s, r, STR(""),

@@ -518,6 +518,14 @@ mqtt_server_on_state_stored(struct mqtt_server *mqtt, const struct msg *m,
         wake_device(mqtt, d);
 }
 
+void
+mqtt_server_on_state_supplied(struct mqtt_server *mqtt, const struct msg *m)
+{
+    uint64_t client;
+    if (mqtt_rank_is_will(mqtt_state_rank(m->headers, &client)))
+        mqtt_server_on_state_stored(mqtt, m, false);
+}
+
 /* The previous process may have stored a message, and ended before its last word had answered. */
 void
 mqtt_state_restore_best(struct mqtt_server *mqtt, struct str name, struct str row)
