@@ -1664,4 +1664,23 @@ SCENARIO(a_false_will_that_has_left_the_log_is_answered)
     expect_text(retained(B, "state"), "asleep");
 }
 
+/* A does not know B yet, and would rank the abandoned CONNECT above the later one at B. */
+SCENARIO(a_connect_that_has_waited_at_a_lone_broker_does_not_outrank_a_later_one)
+{
+    start_cluster(1);
+    machine_pause(A);
+    start_broker(B);
+    world_run_for(15000);
+    struct actor *lamp = dials(A, LAMP " clean keep_alive=10");
+    world_run_for(2000);
+    closes(lamp);
+    lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    world_run_for(2000);
+    machine_resume(A);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
 SCENARIOS_MAIN

@@ -180,7 +180,7 @@ mqtt_takeover_is_abandoned(const struct conn *c, const struct mqtt_conn *m)
 uint64_t
 mqtt_takeover_doubtful_ms(const struct conn *c, const struct mqtt_conn *m)
 {
-    return m->takeover && m->is_connect_last && server_has_others(conn_server(c))
+    return m->takeover && m->is_connect_last
                ? server_input_age_ms(conn_server(c), m->takeover->read_at)
                : 0;
 }
