@@ -835,4 +835,44 @@ SCENARIO(a_share_beyond_the_limit_is_refused)
     receives(member, "SUBACK reason=1");
 }
 
+/* B has retired the stream of A, which A still has.  B would forget that it has finished that
+ * stream's messages, and A would deliver them again. */
+SCENARIO(a_retired_stream_stays_finished_until_its_broker_has_heard_of_that)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "retention", "6d");
+    machine_set_option(B, "retention", "2d");
+    start_cluster(2);
+    struct actor *absent = connects(A, "client=absent expiry=2000000000");
+    subscribes(absent, "filter=$share/team/t qos=1");
+    disconnects(absent);
+    struct actor *member = connects(B, "client=member expiry=2000000000");
+    subscribes(member, "filter=$share/team/t qos=1");
+    acknowledges(member, true);
+    world_run_for(3000);
+    net_cut(B, A);
+    expect_http(201, A, "POST /topics/t", "job");
+    expect_within(PATIENCE_MS, is_text(payloads(member), "job"));
+    stop_broker(A);
+    for (int i = 0; i < 3; i++) {
+        world_leap(3 * UINT64_C(86400000));
+        world_run_for(20000);
+    }
+    stop_broker(B);
+    start_broker(B);
+    world_run_for(15000);
+    reconnects(member, B, "present=1");
+    world_run_for(2000);
+    net_heal_all();
+    machine_step_clock(A, -9 * INT64_C(86400000)); /* so its retention keeps the message */
+    start_broker(A);
+    await_cluster();
+    world_run_for(5000);
+    forgets_payloads(member);
+    machine_kill(B);
+    reconnects(member, A, "present=1");
+    world_run_for(15000);
+    expect_text(payloads(member), "");
+}
+
 SCENARIOS_MAIN

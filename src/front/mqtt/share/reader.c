@@ -14,6 +14,7 @@
  * becomes the owner. */
 #include "base/hash.h"
 #include "core/types/vector.h"
+#include "front/calm.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
@@ -47,6 +48,21 @@ finish_missing(struct mqtt_share *s)
     return has_changed;
 }
 
+/* A member that has been away may still have a stream that is retired here, and has yet to learn
+ * how much of it is finished.  A member that never returns must not let the vectors grow for ever.
+ */
+static void
+drop_retired_streams(struct mqtt_share *s)
+{
+    enum { TOLD_MS = 60000, KEPT_STREAMS_MAX = 1024 };
+    bool is_told = server_calm_ms(s->server, CALM_UNREACHABLE | CALM_CATCHING_UP) >= TOLD_MS;
+    for (uint32_t i = 0; i < s->progress.part_count; i++) {
+        struct vector *read = &s->progress.part[i].read;
+        if (is_told || read->count > KEPT_STREAMS_MAX)
+            server_drop_retired(s->server, read, server_stamp(s->server));
+    }
+}
+
 void
 share_update_progress(struct mqtt_share *s)
 {
@@ -63,8 +79,7 @@ share_update_progress(struct mqtt_share *s)
     share_progress_raise(p, r->slots, &r->read);
     if (!r->must_rewind && p->by_mark.count > p->held_count + p->done_count && finish_missing(s))
         share_on_progress(s);
-    for (uint32_t i = 0; i < p->part_count; i++)
-        server_drop_retired(s->server, &p->part[i].read, server_stamp(s->server));
+    drop_retired_streams(s);
 }
 
 void
