@@ -29,8 +29,10 @@ def make_app(settings):
         app.conf.task_queues = [Queue("celery"), feeds, Broadcast("everybody")]
 
     @app.task(name="echo")
-    def echo(value, sleep_s=0):
+    def echo(value, sleep_s=0, awaited_file="."):
         note(value)
+        while not os.path.exists(awaited_file):
+            time.sleep(0.01)
         time.sleep(sleep_s)
         return value
 

@@ -226,10 +226,14 @@ def test_tasks_that_run_or_wait_for_ten_leases_run_once(pool, shop, broker):
 def test_a_stopped_worker_repeats_and_strands_nothing(pool, shop, broker):
     # Broken if prefetched tasks stay leased after a warm shutdown, or if a finished task is not acknowledged.
     app = shop.open(url_of(broker) + "?lease=600", task_acks_late=True)
-    results = [app.tasks["echo"].delay(number, 0.3) for number in range(24)]
+    results = [app.tasks["echo"].delay(number, 0.3, "go") for number in range(24)]
     [first] = shop.workers(pool=pool)
-    wait_for(shop.runs, WAIT_S, "a task")
+    # On any broker, a stopping worker forgets a task whose start the pool has not yet reported (AsynPool.flush).
+    inspect = app.control.inspect([first.name], timeout=WAIT_S)
+    wait_for(lambda: len(inspect.active()[first.name]) == 2, WAIT_S, "two running tasks")
     first.terminate()
+    wait_for(lambda: "Warm shutdown" in first.log.read_text(), WAIT_S, "the shutdown")
+    (shop.folder / "go").touch()
     assert first.wait(WAIT_S) == 0
     shop.workers(pool=pool)
     assert [result.get(WAIT_S) for result in results] == list(range(24))
