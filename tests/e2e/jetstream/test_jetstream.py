@@ -15,7 +15,7 @@ import pytest
 from support import mqtt, nats
 from support.browser_page import Page
 from support.client import Client
-from support.cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
+from support.cluster import SLOW, Cluster, JsonSocket, free_ports, hearsay, wait_for
 from support.cursors import Cursor, strange
 from support.jetstream import LINES, by_topic, publish_lines
 
@@ -207,8 +207,17 @@ def test_many_readers_of_large_messages(a, b):
     assert all(len(r.read(60)["message"]) == 900000 for r in readers)
     for r in readers:
         r.close()
+
+    def read_latest():
+        answer = b.http("GET", "/latest/heavy", timeout=60)
+        # A sanitized broker may need more than the 10 s after which it gives a lookup up.
+        if SLOW and answer.status == 503 and "the servers do not answer" in answer.json()["detail"]:
+            return None
+        assert answer.status == 200, answer.body
+        return len(answer.body)
+
     with ThreadPoolExecutor(80) as pool:
-        assert set(pool.map(lambda _: len(b.http("GET", "/latest/heavy", timeout=60).body), range(80))) == {900000}
+        assert set(pool.map(lambda _: wait_for(read_latest, 120, "the newest message"), range(80))) == {900000}
     assert b.metric("nats_connects_total") == connects
 
 
