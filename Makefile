@@ -24,7 +24,8 @@ WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototype
 # clang objects to idioms of this tree: CHECK(!"why this cannot happen"), a constant of an enum in a sum
 # of doubles, members that are left zero, and a long text in a table.
 CLANG_WARN = -Wno-string-conversion -Wno-enum-float-conversion -Wno-missing-field-initializers -Wno-string-concatenation
-ifneq ($(findstring clang,$(shell $(CC) --version 2>/dev/null)),)
+IS_CLANG := $(findstring clang,$(shell $(CC) --version 2>/dev/null))
+ifneq ($(IS_CLANG),)
 WARN    += $(CLANG_WARN)
 else
 # The code relies on an initializer to clear a whole union, as clang does, and not only the member that it names.
@@ -59,8 +60,8 @@ endif
 
 # The loader would relocate 15 MB of the sanitizers' tables at each start of a program.
 PROGRAM_LDFLAGS = $(LDFLAGS) $(if $(SAN),-no-pie)
-# gold links the many test programs in half the time.
-TEST_LDFLAGS    = $(PROGRAM_LDFLAGS) $(if $(TARGET),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
+# gold links the many test programs in half the time, but has 150 warnings for each link with clang's AddressSanitizer.
+TEST_LDFLAGS    = $(PROGRAM_LDFLAGS) $(if $(TARGET)$(and $(SAN),$(IS_CLANG)),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 
 # Not optimized, tests are compiled in a fifth of the time.
 $(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O% -D_FORTIFY_SOURCE=2,$(ALLFLAGS))
