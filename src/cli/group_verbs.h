@@ -27,8 +27,9 @@ enum hearsay_status group_post(struct hearsay *h, const char *group, const char 
 void group_allow_long_call(struct hearsay *h);
 /* Opens the answer to GET /groups/GROUP, which is valid until the next request. */
 enum hearsay_status group_look_up(struct hearsay *h, const char *group, struct view *answer);
-/* Says so if no worker of the group is connected.  It is silent if the broker does not tell. */
-void group_mention_absent_workers(struct hearsay *h, const char *group);
+/* Reads the answer of group_look_up().  Returns false if the broker does not list workers. */
+bool group_lacks_workers(const struct view *group);
+void group_mention_absent_workers(const char *group);
 
 /* ---- group_setup.c ---- */
 

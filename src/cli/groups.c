@@ -185,20 +185,17 @@ group_look_up(struct hearsay *h, const char *group, struct view *answer)
 }
 
 /* The brokers do the jobs of a hook themselves. */
-static void
-note_absent_workers(const char *name, const struct view *group)
+bool
+group_lacks_workers(const struct view *group)
 {
     const struct json_value *workers = view_get(group, "workers");
-    if (workers && view_items(workers).n == 0 && !view_get(group, "hook"))
-        fprintf(stderr, "hearsay " NAME ": no worker of %s is connected, so its jobs wait\n", name);
+    return workers && view_items(workers).n == 0 && !view_get(group, "hook");
 }
 
 void
-group_mention_absent_workers(struct hearsay *h, const char *group)
+group_mention_absent_workers(const char *group)
 {
-    struct view answer;
-    if (group_look_up(h, group, &answer) == HEARSAY_OK)
-        note_absent_workers(group, &answer);
+    fprintf(stderr, "hearsay " NAME ": no worker of %s is connected, so its jobs wait\n", group);
 }
 
 /* Shows all groups if `name` is NULL. */
@@ -223,8 +220,8 @@ show_groups(struct hearsay *h, const char *name, bool is_json)
         table_print(workers, worker_column, sizeof worker_column / sizeof *worker_column);
     }
     int code = cli_finish(NAME);
-    if (name && !is_json)
-        note_absent_workers(name, &answer);
+    if (name && !is_json && group_lacks_workers(&answer))
+        group_mention_absent_workers(name);
     return code;
 }
 

@@ -44,6 +44,18 @@ job_change_chosen(struct hearsay *h, const struct options *o)
     const struct change *change = changes;
     while (strcmp(change->verb, o->operand[0]) != 0)
         change++;
+
+    /* Look before the retry.  Afterwards, a worker that has already finished the job is not listed
+     * until it asks for the next one. */
+    bool lacks_workers = false;
+    if (strcmp(change->verb, "retry") == 0) {
+        struct view         group;
+        enum hearsay_status status = group_look_up(h, o->operand[1], &group);
+        if (status == HEARSAY_UNREACHABLE)
+            return cli_fail(o->command, h, status);
+        lacks_workers = status == HEARSAY_OK && group_lacks_workers(&group);
+    }
+
     struct buf form = {0};
     struct str json;
     for (unsigned i = GROUP_FIRST_ID_INDEX; i < o->operand_count; i++)
@@ -65,8 +77,8 @@ job_change_chosen(struct hearsay *h, const struct options *o)
     if (options_flag(o, "json"))
         message_view_print_json(json);
     int code = cli_finish(o->command);
-    if (strcmp(change->verb, "retry") == 0 && view_count(&answer, "changed") > 0)
-        group_mention_absent_workers(h, o->operand[1]);
+    if (lacks_workers && view_count(&answer, "changed") > 0)
+        group_mention_absent_workers(o->operand[1]);
     return are_all_changed ? code : EXIT_ERROR;
 }
 

@@ -3,6 +3,7 @@
 import json
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ import pytest
 from support import releases
 from support.client import build_probe
 from support.cluster import BIN, Broker, Cluster, clean_env, free_ports, hearsay, wait_for
+from support.endpoint import Endpoint
 from support.groups import call, make, show, take
 from support.mixed_cluster import RELEASE_0_5
 from support.rights import add_user, start_closed
@@ -72,6 +74,26 @@ def test_the_command_says_that_no_worker_runs(broker: Broker) -> None:
     take(broker)
     for words in ["show", "g"], ["retry", "g", second]:
         assert "no worker" not in broker.cli("groups", *words).stderr, words
+
+
+def test_a_worker_that_finishes_the_retried_job_at_once_is_not_missed(cluster: Cluster, broker: Broker) -> None:
+    # Broken if a retry warns of absent workers because its job is done, and the worker has not yet asked for the next one.
+    make(broker)
+    dead = add_failed_job(broker, "job", final=1)
+
+    def relay(request: Any) -> list[bytes]:
+        answer = broker.http(request.method, request.path, request.body or None, dict(request.headers))
+        if request.method == "POST":
+            [job] = taken.result()
+            assert call(broker, "g/done", id=job["id"], lease_token=job["lease_token"]).status == 200
+        return [b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n" % (answer.status, len(answer.body)), answer.body]
+
+    with ThreadPoolExecutor() as pool:
+        taken = pool.submit(take, broker, wait=30)
+        wait_for(lambda: show(broker)["workers"], what="the waiting worker")
+        retry = hearsay("groups", "retry", "g", dead, "--port", str(Endpoint(cluster, relay).server_port))
+    assert retry.returncode == 0 and "is retried" in retry.stderr, retry.stderr
+    assert "no worker" not in retry.stderr
 
 
 def test_the_command_names_the_dead_letters_that_it_passes_over(broker: Broker) -> None:
