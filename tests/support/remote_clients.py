@@ -16,6 +16,9 @@ from concurrent.futures import Future
 from support.cluster import wait_for
 
 FORMS = ["blocking", "asyncio", "node", "chromium"]
+# A driver without work gets null after this time, and asks again. Node.js gives up on an answer after 300 s, and a test
+# may need longer to build an earlier release.
+POLL_S = 10
 
 
 class Thrown(Exception):
@@ -30,9 +33,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         arguments = json.loads(self.rfile.read(int(self.headers["Content-Length"])), object_hook=decode)
         name = self.path[1:]
-        function = self.server.commands[name].get if name in FORMS else self.server.callbacks[int(name)]
         try:
-            answer = {"value": function(*arguments)}
+            value = self.server.next_command(name) if name in FORMS else self.server.callbacks[int(name)](*arguments)
+            answer = {"value": value}
         except Thrown as error:
             answer = {"error": error.name, "message": str(error)}
         with contextlib.suppress(OSError):
@@ -55,6 +58,12 @@ class Server(http.server.ThreadingHTTPServer):
         self.commands = {form: queue.Queue() for form in FORMS}
         self.callbacks = {}
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+
+    def next_command(self, form):
+        try:
+            return self.commands[form].get(timeout=POLL_S)
+        except queue.Empty:
+            return None
 
     def encode(self, value):
         if isinstance(value, bytes):

@@ -42,6 +42,7 @@ async function perform({client: id, verb, args, options, emit}) {
 
 for (;;) {
   const command = await post(form);
+  if (!command) continue;
   perform(command).then(command.finish, error =>
     command.fail(error.name, error.message, error.code, error.unconfirmed),
   );

@@ -84,7 +84,8 @@ async def main():
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(64))
     async with asyncio.TaskGroup() as group:
         while True:
-            group.create_task(run(**await asyncio.to_thread(post, form)))
+            if command := await asyncio.to_thread(post, form):
+                group.create_task(run(**command))
 
 
 asyncio.run(main())
