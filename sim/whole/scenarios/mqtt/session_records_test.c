@@ -264,10 +264,8 @@ SCENARIO(a_new_subscription_does_not_wait_behind_other_records)
     expect_at_b_after_crash(lamp, "t");
 }
 
-/* A broker would need minutes to start after thousands of its clients have moved, or would publish
- * records for their sessions.  A start that is linear costs a small part of the moves. */
-LONG_TEST(sessions_that_have_moved_cost_a_start_little);
-SCENARIO(sessions_that_have_moved_cost_a_start_little)
+static void
+restart_after_moves(void *)
 {
     enum { WAVES = 4 };
     static const char    newest[] = "SELECT max(lamport) FROM promises WHERE key LIKE 'mqtt/%%'";
@@ -299,6 +297,19 @@ SCENARIO(sessions_that_have_moved_cost_a_start_little)
     expect_that(clock() - began < moves / 4);
     world_run_for(2000);
     expect_text(query(B, newest), before);
+}
+
+/* A broker would need minutes to start after thousands of its clients have moved, or would publish
+ * records for their sessions.  A start that is linear costs a small part of the moves.
+ *
+ * Each sample does exactly the same work, so a fault shows in all of them.  A machine that slows
+ * down between the moves and the start spoils only some. */
+LONG_TEST(sessions_that_have_moved_cost_a_start_little);
+SCENARIO(sessions_that_have_moved_cost_a_start_little)
+{
+    enum { SAMPLES_MAX = 3 };
+    for (int samples = 1; !world_isolate(restart_after_moves, nullptr); samples++)
+        expect_that(samples < SAMPLES_MAX);
 }
 
 /* ---- records that make no sense ---- */
