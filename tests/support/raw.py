@@ -4,7 +4,7 @@ import http.client
 import json
 import socket
 
-from support.cluster import report_answer
+from support.cluster import SLOW, report_answer
 
 # Of a GET whose parameters stand in its body.
 FORM = ("Content-Type", "application/x-www-form-urlencoded")
@@ -17,7 +17,7 @@ class Closed(Exception):
 class Raw:
     """One TCP connection; every read has a deadline and none waits for longer than needed."""
 
-    def __init__(self, broker, timeout=10.0):
+    def __init__(self, broker, timeout=30.0 if SLOW else 10.0):
         self.host, self.port = broker.host, broker.port
         self.sock = socket.create_connection((broker.host, broker.port), timeout=timeout)
         self.sock.settimeout(timeout)
