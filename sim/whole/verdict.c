@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { CPU_SECONDS_MAX = 120 };
+enum { TEST_SECONDS_DEFAULT = 300 }; /* as in tools/run-tests */
 
 static struct verdict *verdict; /* of this process, if it is a child */
 
@@ -111,6 +111,16 @@ on_fatal_signal(int signum)
                     p ? p->machine->name : "the simulator");
 }
 
+/* Slow builds raise TEST_SECONDS, after which tools/run-tests kills a test.  A run gets two fifths
+ * of that as processor time, so that it can still report where it hangs. */
+static time_t
+read_cpu_seconds_max(void)
+{
+    const char *text    = getenv("TEST_SECONDS");
+    const long  seconds = text ? strtol(text, NULL, 10) : 0;
+    return (time_t)((seconds > 0 ? seconds : TEST_SECONDS_DEFAULT) * 2 / 5);
+}
+
 static void
 catch_fatal_signals(void)
 {
@@ -123,7 +133,7 @@ catch_fatal_signals(void)
 #endif
         sigaction(signums[i], &action, NULL);
     }
-    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = CPU_SECONDS_MAX}, NULL);
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = read_cpu_seconds_max()}, NULL);
 }
 
 /* ---- in the parent ---- */

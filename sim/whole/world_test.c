@@ -7,7 +7,9 @@
 
 #include <sqlite3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/wait.h>
+#include <time.h>
 
 struct request {
     struct buf    answer;
@@ -229,12 +231,35 @@ a_crash_fails_the_run(void **state)
     verdict_free(v);
 }
 
+static void
+spin_for_5_s(void *ctx)
+{
+    (void)ctx;
+    while (clock() < 5 * CLOCKS_PER_SEC)
+        continue;
+}
+
+static void
+the_limit_for_a_hang_follows_that_of_the_test(void **state)
+{
+    struct verdict *v = verdict_new();
+    int             status;
+    (void)state;
+    assert_int_equal(setenv("TEST_SECONDS", "3", 1), 0);
+    assert_true(waitpid(verdict_start(v, spin_for_5_s, NULL), &status, 0) > 0);
+    assert_int_equal(unsetenv("TEST_SECONDS"), 0);
+    assert_int_equal(v->rule_count, 1);
+    assert_string_equal(v->violated[0].rule, "hang");
+    verdict_free(v);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_seed_repeats_one_run),
         cmocka_unit_test(a_crash_fails_the_run),
+        cmocka_unit_test(the_limit_for_a_hang_follows_that_of_the_test),
         SCRIPT(kill_around_a_sync),
         SCRIPT(pause_and_resume),
         SCRIPT(trouble_a_disk),

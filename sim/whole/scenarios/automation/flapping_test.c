@@ -281,27 +281,28 @@ SCENARIO(the_phone_shows_each_lasting_state_under_random_faults)
 /* ---- whole days ---- */
 
 static void
-count_posts_of_a_day(void *ctx)
+flap_for_a_day(uint64_t period_ms)
 {
-    const uint64_t period_ms = *(const uint64_t *)ctx * SECOND_MS;
     start_with(1, "", "");
     const uint32_t count = flap(period_ms / 2, period_ms / 2, 24 * HOUR_MS);
-    printf("a period of %llu s takes %u posts a day\n", (unsigned long long)(period_ms / SECOND_MS),
-           count);
-    fflush(stdout);
+    printf("the day took %u posts\n", count);
     expect_that(count <= 100);
     world_run_for(HOUR_MS);
     expect_text(shown, "off pump/1");
 }
 
-LONG_TEST(no_period_takes_more_than_100_posts_a_day);
-SCENARIO(no_period_takes_more_than_100_posts_a_day)
-{
-    uint64_t period_s[] = {20, 130, 600, 1800, 2400, 3900};
-    bool     is_right   = true;
-    for (size_t i = 0; i < sizeof period_s / sizeof *period_s; i++)
-        is_right &= world_isolate(count_posts_of_a_day, &period_s[i]);
-    expect_that(is_right);
-}
+#define DAY_SCENARIO(period_s)                                                                     \
+    LONG_TEST(a_period_of_##period_s##_s_takes_at_most_100_posts_a_day);                           \
+    SCENARIO(a_period_of_##period_s##_s_takes_at_most_100_posts_a_day)                             \
+    {                                                                                              \
+        flap_for_a_day((period_s)*SECOND_MS);                                                      \
+    }
+
+DAY_SCENARIO(20)
+DAY_SCENARIO(130)
+DAY_SCENARIO(600)
+DAY_SCENARIO(1800)
+DAY_SCENARIO(2400)
+DAY_SCENARIO(3900)
 
 SCENARIOS_MAIN
