@@ -146,7 +146,7 @@ def test_a_fleet_that_has_left_at_different_times():
     # Broken if a device of a fleet misses its command, or if the benchmark no longer runs.
     done = subprocess.run([harness.ROOT + "/bench/mqtt/fleets", "--devices", "200", "--messages", "100000", "apart"],
                           env={**harness.clean_env(), "BROKER_BIN": harness.BIN}, capture_output=True, text=True,
-                          timeout=120)
+                          timeout=HUNG_S)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -155,7 +155,7 @@ def test_clients_that_return_at_once():
     # Broken if one of many clients that return after a fault missed a message, got one twice, or had to subscribe again.
     done = subprocess.run([harness.ROOT + "/bench/mqtt/sessions", "--clients", "300", "return", "elsewhere", "died"],
                           env={**harness.clean_env(), "BROKER_BIN": harness.BIN}, capture_output=True, text=True,
-                          timeout=120)
+                          timeout=HUNG_S)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
