@@ -10,7 +10,7 @@ def records(broker):
     """What a broker knows of sessions, without their keys, and without the places of clients."""
     with sqlite3.connect(f"file:{broker.db}?mode=ro", uri=True) as db:
         rows = db.execute("SELECT key, body FROM records WHERE key LIKE 'mqtt/%' ORDER BY key").fetchall()
-    places = ("by", "cursor", "since")
+    places = ("by", "cursor", "since", "stamp")
     return [{name: value for name, value in json.loads(body).items() if name not in places} for _, body in rows]
 
 
