@@ -113,7 +113,7 @@ async function load() {
 export function show(text) {
   search.value = text;
   if (rights.monitor) load();
-  else note.textContent = "Only users with the role monitor or admin may see the clients.";
+  else note.textContent = "Only users with the role monitor, viewer or admin may see the clients.";
 }
 
 find("find-client").addEventListener("submit", event => {

@@ -53,8 +53,6 @@ def describe_parameters(parameters: list[Json]) -> str:
     rows = []
     for parameter in parameters:
         name, place, meaning = parameter["name"], parameter["in"], parameter["description"]
-        if meaning == name:  # The broker describes only the first parameter of a path.
-            continue
         if parameter.get("required") and place != "path":
             place += ", required"
         rows.append((f"`{name}`", place, describe_type(parameter["schema"]), escape(meaning)))
@@ -75,7 +73,7 @@ def describe_answers(answers: Json) -> str:
 
 def describe_call(method: str, path: str, operation: Json) -> str:
     summary = escape(operation["summary"])
-    text = f"### {method.upper()} {path}\n\n{summary[0].upper()}{summary[1:]}. {operation['description']}\n"
+    text = f"### {method.upper()} {path}\n\n{summary[0].upper()}{summary[1:]}. {escape(operation['description'])}\n"
     text += describe_parameters(operation["parameters"])
     if "requestBody" in operation:
         text += f"\nThe request's body is {describe_content(operation['requestBody']['content'])}.\n"

@@ -4,6 +4,7 @@
 #include "front/http/openapi/api.h"
 
 #define SECTION_KIND "alarm, republish or hook"
+#define SECTION_NAME "the name of the section"
 
 /* ---- operations ---- */
 
@@ -63,28 +64,31 @@ static const struct api_operation operations[] = {
         .answers = JSON_ANSWER("the sections", "SectionList"),
     },
     {
-        .route     = "GET /sections/{kind}/{name}",
-        .id        = "showSection",
-        .path_help = SECTION_KIND,
+        .route       = "GET /sections/{kind}/{name}",
+        .id          = "showSection",
+        .path_help   = SECTION_KIND,
+        .second_help = SECTION_NAME,
         .answers = API_ANSWERS({"200", "the options", API_CONTENT({JSON, "object"}), section_tag}),
     },
     {
-        .route     = "PUT /sections/{kind}/{name}",
-        .id        = "putSection",
-        .path_help = SECTION_KIND,
-        .query     = &http_section_change_params,
-        .headers   = section_headers,
-        .body      = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
-        .answers   = API_ANSWERS(
-              {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
+        .route       = "PUT /sections/{kind}/{name}",
+        .id          = "putSection",
+        .path_help   = SECTION_KIND,
+        .second_help = SECTION_NAME,
+        .query       = &http_section_change_params,
+        .headers     = section_headers,
+        .body        = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
+        .answers     = API_ANSWERS(
+                {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
     },
     {
-        .route     = "DELETE /sections/{kind}/{name}",
-        .id        = "removeSection",
-        .path_help = SECTION_KIND,
-        .query     = &http_section_change_params,
-        .headers   = section_headers,
-        .answers   = JSON_ANSWER("the section is removed", "Removed"),
+        .route       = "DELETE /sections/{kind}/{name}",
+        .id          = "removeSection",
+        .path_help   = SECTION_KIND,
+        .second_help = SECTION_NAME,
+        .query       = &http_section_change_params,
+        .headers     = section_headers,
+        .answers     = JSON_ANSWER("the section is removed", "Removed"),
     },
     {0},
 };

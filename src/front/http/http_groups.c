@@ -68,8 +68,8 @@ static const struct http_param rows[] = {
                                .is_list = true, .schema = "string|string[]"),
     [GROUP_START] = HTTP_PARAM(
         "start", TEXT, "where the group begins: latest, earliest, a duration ago, or a time"),
-    [GROUP_LEASE] =
-        HTTP_PARAM("lease", TEXT, "how long a worker has to finish a message; 30s for a new group"),
+    [GROUP_LEASE] = HTTP_PARAM(
+        "lease", TEXT, "how long a worker has to finish a message; a group's default is 30s"),
     [GROUP_RETRY] = HTTP_PARAM("retry", TEXT, "the delay before the second attempt; 1s by default"),
     [GROUP_ATTEMPTS] = HTTP_PARAM("attempts", TEXT,
                                   "attempts before a message becomes a dead letter; 10 by default",
@@ -86,9 +86,10 @@ static const struct http_param rows[] = {
         HTTP_PARAM("alarm_dead", TEXT, "with 1, dead letters raise an alarm", .schema = "0..1"),
     [GROUP_ALARM_AFTER] =
         HTTP_PARAM("alarm_after", TEXT, "raise an alarm when a message has waited this long"),
-    [GROUP_ORDERED_BY] = HTTP_PARAM("ordered_by", TEXT,
-                                    "keep messages in order if their topics share this many levels",
-                                    .schema = "integer"),
+    [GROUP_ORDERED_BY] = HTTP_PARAM(
+        "ordered_by", TEXT,
+        "keep messages in order if their topics share this many levels; it cannot change",
+        .schema = "integer"),
     [GROUP_LIMIT] =
         HTTP_PARAM("limit", TEXT, "the most messages; 1 by default", .schema = "integer"),
     [GROUP_WAIT] =

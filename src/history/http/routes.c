@@ -118,12 +118,14 @@ static const struct api_operation operations[] = {
     {
         .route   = "GET /query",
         .id      = "queryInflux",
+        .note    = "The parameter `q` is required.",
         .query   = &http_query_params,
         .answers = influx_answers,
     },
     {
         .route   = "POST /query",
         .id      = "postInfluxQuery",
+        .note    = "The parameter `q` is required.",
         .summary = "answer InfluxQL as GET /query does, with the parameters in a form",
         .query   = &http_query_params,
         .answers = influx_answers,

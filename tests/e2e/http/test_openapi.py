@@ -59,6 +59,12 @@ def test_every_route_is_described(description):
     assert len({pattern for pattern, _ in description.paths}) == len(description.paths)
 
 
+def test_every_parameter_is_explained(description):
+    # Broken if a parameter, such as the second one of a path, is described only by its own name.
+    operations = [operation for _, item in description.paths for operation in item.values()]
+    assert not [(o["operationId"], p["name"]) for o in operations for p in o["parameters"] if p["description"] == p["name"]]
+
+
 def test_every_member_of_a_publish_is_described(description):
     # Broken if a row of publish.def is unknown to generated clients. OpenAPI has no parameters for the two exceptions.
     members = re.findall(r'^PUBLISH_MEMBER\(\w+, \w+, \w+, "(.*?)", "(\w+)"', source("src/base/publish.def"), re.M)

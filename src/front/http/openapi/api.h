@@ -50,8 +50,9 @@ struct api_operation {
     const char *id;    /* the name of the call in generated clients */
     /* These replace the route's path and help.  OpenAPI forbids two paths that differ only in the
      * name between the braces. */
-    const char               *path, *summary;
-    const char               *path_help;          /* describes the path's first parameter */
+    const char *path, *summary;
+    const char *note; /* sentences that follow the route's right, such as further rights */
+    const char *path_help, *second_help; /* describe the first and second parameter of the path */
     const struct http_params *query, *more_query; /* the tables that the handler reads */
     const char *only; /* the names that this operation uses, with commas; NULL means all */
     const struct api_field   *headers;

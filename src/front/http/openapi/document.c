@@ -251,15 +251,18 @@ write_call(struct json_writer *w, const struct call *call)
          [HTTP_NEEDS_PUBLISH]   = "Needs the right to publish to the topics.",
          [HTTP_NEEDS_ANY_LOGIN] = "Needs no right; a wrong login is refused.",
          [HTTP_NEEDS_SUBSCRIBE] = "Needs the right to subscribe to the topics.",
-         [HTTP_NEEDS_MONITOR]   = "Needs the role monitor or admin.",
+         [HTTP_NEEDS_MONITOR]   = "Needs the role monitor, viewer or admin.",
          [HTTP_NEEDS_ADMIN]     = "Needs the role admin.",
     };
     const struct api_operation *o     = call->operation;
     const char                 *brace = strchr(call->path, '{');
+    char                        description[512];
+    snprintf(description, sizeof description, "%s%s%s", right[call->route->needs],
+             o->note ? " " : "", o->note ? o->note : "");
     open_member(w, method[call->route->method], '{');
     write_text(w, "operationId", o->id);
     write_text(w, "summary", o->summary ? o->summary : call->route->help);
-    write_text(w, "description", right[call->route->needs]);
+    write_text(w, "description", description);
     if (call->route->needs == HTTP_NEEDS_NOTHING)
         write_json(w, "security", STR("[]"));
 
@@ -267,8 +270,8 @@ write_call(struct json_writer *w, const struct call *call)
     for (; brace; brace = strchr(brace + 1, '{')) {
         char name[32];
         snprintf(name, sizeof name, "%.*s", (int)strcspn(brace + 1, "}"), brace + 1);
-        bool has_help = o->path_help && brace == strchr(call->path, '{');
-        write_parameters(w, "path", API_FIELDS({name, "string", has_help ? o->path_help : name}));
+        const char *help = brace == strchr(call->path, '{') ? o->path_help : o->second_help;
+        write_parameters(w, "path", API_FIELDS({name, "string", help ? help : name}));
     }
     write_query(w, o, o->query);
     write_query(w, o, o->more_query);

@@ -6,6 +6,18 @@
 
 #define GROUP "the name of the work group"
 
+/* The URL or a form may have these parameters, so the description cannot mark them as required. */
+#define NEEDS_ID "The parameter `id` is required."
+#define NEEDS_ID_OR_LEASES "Either `id` or `leases` is required."
+#define NEEDS_START "The parameter `start` is required."
+
+#define TO_READ_DEAD "Dead letters also need the right to subscribe to `$dead/NAME/#`."
+#define TO_RETRY_DEAD                                                                              \
+    "Dead letters also need the rights to subscribe to `$dead/NAME/#` and to publish to "          \
+    "`$again/NAME/#`."
+#define IF_PROTECTED                                                                               \
+    "With `protect-groups`, only the group's creator and administrators may do this."
+
 /* ---- headers ---- */
 
 static const struct api_field read_headers[] = {
@@ -138,6 +150,7 @@ const struct api_operation api_operations[] = {
         .route     = "POST /topics/{topic}",
         .id        = "publish",
         .summary   = "publish the body, with its Content-Type and all Hearsay-Meta-* headers",
+        .note      = "With the type `application/x-ndjson`, each line of the body is a message.",
         .path_help = "the topic",
         .query     = &http_publish_params,
         .headers   = publish_headers,
@@ -155,6 +168,7 @@ const struct api_operation api_operations[] = {
     {
         .route   = "POST /read",
         .id      = "readWithForm",
+        .note    = "The parameter `filter` is required.",
         .query   = &http_filters_params,
         .headers = read_headers,
         .answers = read_answers,
@@ -256,17 +270,20 @@ const struct api_operation api_operations[] = {
         .id        = "listJobs",
         .path      = "/groups/{name}/jobs",
         .summary   = "a page of the group's jobs",
+        .note      = TO_READ_DEAD,
         .path_help = GROUP,
         .query     = &http_jobs_params,
         .answers   = JSON_ANSWER("the jobs", "JobList"),
     },
     {
-        .route     = "GET /groups/{name}",
-        .id        = "showJob",
-        .path      = "/groups/{name}/jobs/{id}",
-        .summary   = "the job with this id, and its state",
-        .path_help = GROUP,
-        .answers   = JSON_ANSWER("the job", "Job"),
+        .route       = "GET /groups/{name}",
+        .id          = "showJob",
+        .path        = "/groups/{name}/jobs/{id}",
+        .summary     = "the job with this id, and its state",
+        .note        = TO_READ_DEAD,
+        .path_help   = GROUP,
+        .second_help = "the id of the job's message",
+        .answers     = JSON_ANSWER("the job", "Job"),
     },
     {
         .route     = "GET /groups/{name}",
@@ -307,6 +324,7 @@ const struct api_operation api_operations[] = {
         .id        = "rewindGroup",
         .path      = "/groups/{name}/rewind",
         .summary   = "forget the progress, and begin anew at start",
+        .note      = IF_PROTECTED " " NEEDS_START,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "start",
@@ -317,6 +335,7 @@ const struct api_operation api_operations[] = {
         .id        = "previewRewind",
         .path      = "/groups/{name}/preview-rewind",
         .summary   = "count the unfinished messages that a rewind would skip",
+        .note      = NEEDS_START,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "start",
@@ -327,6 +346,7 @@ const struct api_operation api_operations[] = {
         .id        = "retryDeadLetters",
         .path      = "/groups/{name}/retry-dead",
         .summary   = "send the present dead letters back to their group",
+        .note      = TO_RETRY_DEAD,
         .path_help = GROUP,
         .answers   = JSON_ANSWER("the jobs are stored again", "Retried"),
     },
@@ -335,6 +355,7 @@ const struct api_operation api_operations[] = {
         .id        = "discardDeadLetters",
         .path      = "/groups/{name}/discard-dead",
         .summary   = "discard the present dead letters",
+        .note      = TO_READ_DEAD " " IF_PROTECTED,
         .path_help = GROUP,
         .answers   = JSON_ANSWER("the letters no longer count as dead", "Discarded"),
     },
@@ -343,6 +364,7 @@ const struct api_operation api_operations[] = {
         .id        = "cancelJobs",
         .path      = "/groups/{name}/cancel",
         .summary   = "cancel unfinished jobs",
+        .note      = IF_PROTECTED " " NEEDS_ID,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id",
@@ -353,6 +375,7 @@ const struct api_operation api_operations[] = {
         .id        = "retryJobs",
         .path      = "/groups/{name}/retry",
         .summary   = "retry failed jobs now, or send their dead letters back",
+        .note      = TO_RETRY_DEAD " " NEEDS_ID,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id",
@@ -363,6 +386,7 @@ const struct api_operation api_operations[] = {
         .id        = "discardJobs",
         .path      = "/groups/{name}/discard",
         .summary   = "discard the dead letters of chosen jobs",
+        .note      = TO_READ_DEAD " " IF_PROTECTED " " NEEDS_ID,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id",
@@ -383,6 +407,7 @@ const struct api_operation api_operations[] = {
         .id        = "finishMessages",
         .path      = "/groups/{name}/done",
         .summary   = "finish leased messages",
+        .note      = NEEDS_ID_OR_LEASES,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id,leases,lease_token,attempt",
@@ -393,6 +418,7 @@ const struct api_operation api_operations[] = {
         .id        = "failMessages",
         .path      = "/groups/{name}/fail",
         .summary   = "give messages back as a failed attempt",
+        .note      = NEEDS_ID_OR_LEASES,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id,leases,lease_token,attempt,delay,reason,final",
@@ -403,6 +429,7 @@ const struct api_operation api_operations[] = {
         .id        = "postponeMessages",
         .path      = "/groups/{name}/later",
         .summary   = "give messages back without using up an attempt",
+        .note      = NEEDS_ID_OR_LEASES,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id,leases,lease_token,attempt,delay",
@@ -412,7 +439,8 @@ const struct api_operation api_operations[] = {
         .route     = "POST /groups/{name}",
         .id        = "extendLeases",
         .path      = "/groups/{name}/extend",
-        .summary   = "extend the leases of messages",
+        .summary   = "give messages a new lease from now on, by default as long as the group's",
+        .note      = NEEDS_ID_OR_LEASES,
         .path_help = GROUP,
         .query     = &http_group_call_params,
         .only      = "id,leases,lease_token,attempt,lease",
@@ -421,6 +449,7 @@ const struct api_operation api_operations[] = {
     {
         .route     = "DELETE /groups/{name}",
         .id        = "removeGroup",
+        .note      = IF_PROTECTED,
         .path_help = GROUP,
         .answers   = JSON_ANSWER("the group is removed", "Removed"),
     },
