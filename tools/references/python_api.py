@@ -55,6 +55,7 @@ class Page:
         self.public: list[str] = []
         for path in sorted(PACKAGE.glob("*.py")):
             self.read_module(path.read_text("utf-8"))
+        self.public_aliases = [name for name in self.public if name in self.aliases]
         self.public = [name for name in self.public if name in self.classes]
         shown = "".join(ast.unparse(self.classes[name]) for name in self.public)
         del self.aliases["Line"], self.aliases["Token"]  # the signatures on the page do not use them
@@ -142,5 +143,6 @@ def write_python_api() -> str:
     text += "\n## Errors\n" + "".join(map(page.describe_class, errors))
     text += "\n## hearsay.testing\n" + page.describe_class("Broker")
     rows = [(f"`{name}`", page.link(node.value), page.comments[node]) for name, node in page.aliases.items()]
-    text += "\n## Type aliases\n\nThe signatures use these names for types.\n"
+    exported = ", ".join(f"`{name}`" for name in page.public_aliases)
+    text += f"\n## Type aliases\n\nThe signatures use these names for types. The package exports only {exported}.\n"
     return text + table(["name", "type", "meaning"], rows)

@@ -39,7 +39,7 @@ export interface PublishOptions {
   type?: string;
   /** Names and values to store with the message. */
   meta?: Record<string, string>;
-  /** The lifetime of the message, in whole seconds. */
+  /** The lifetime of the message, which must be a multiple of one second, such as 60_000 or "1m". */
   expire?: Duration;
   /** The broker stores the message now, and publishes it after this time. */
   delay?: Duration;
@@ -146,7 +146,7 @@ export interface JobInfo extends Message {
 export interface JobsOptions extends Abortable {
   /** The default is "unfinished", which means waiting, leased and retrying together. */
   state?: JobState | "unfinished";
-  /** Only jobs whose topic or body contains this text. */
+  /** Only jobs with this text in the topic, the body or a dead letter's reason. */
   contains?: string;
 }
 
@@ -310,13 +310,17 @@ export class Client {
   /**
    * Runs the group's jobs, and extends their leases. A job is done if the handler returns, and fails if it throws.
    * When the signal aborts, the worker takes no further job, awaits its handlers, settles their jobs, and resolves.
+   * If you give a setting such as `lease`, the worker changes it for the whole group when it starts.
    */
   work(group: string, handler: (job: Job) => unknown, options?: WorkOptions): Promise<void>;
   /** Publishes a request, and resolves with the first reply. */
   request(topic: string, body: Body, options?: RequestOptions): Promise<Message>;
   /** Replies to requests with the handler's result, or with the message of the error that it throws. */
   serve(filter: string, handler: (request: Job) => unknown, options?: ServeOptions): Promise<void>;
-  /** Creates a work group, or changes the settings that you name. */
+  /**
+   * Creates a work group, or changes the settings that you name. An existing group keeps its `start`. A different `topic`
+   * or `orderedBy` is rejected with "other_topic" or "other_order".
+   */
   createGroup(name: string, options?: GroupOptions): Promise<Group>;
   /** Resolves with a group's settings and figures, or rejects with "no_group". */
   group(name: string, options?: Abortable): Promise<Group>;

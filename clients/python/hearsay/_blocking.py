@@ -163,7 +163,10 @@ def handling(
 
 
 class Client:
-    """The blocking form of AsyncClient. Threads, greenlets and the children of fork() may share a client."""
+    """A client of a cluster, whose calls block. It stays with one broker until that broker fails, and then moves on.
+
+    Threads, greenlets and the children of fork() may share a client.
+    """
 
     def __init__(
         self,

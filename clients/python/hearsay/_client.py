@@ -41,7 +41,7 @@ T = TypeVar("T")
 
 
 class AsyncClient:
-    """A client of a cluster. The client stays with one broker until that broker fails, and then moves to the next."""
+    """A client of a cluster, for asyncio. It stays with one broker until that broker fails, and then moves on."""
 
     def __init__(
         self,
@@ -61,7 +61,7 @@ class AsyncClient:
         user, password: the login; without a login and a token, the client uses the host's entry in ~/.netrc
         token: a user's secret or a JSON Web Token; a function is called again when a broker refuses its last result
         tls: a context with your own certificate authority or client certificate
-        timeout: seconds for which the client tries to publish, to settle a job, or to get a reply
+        timeout: seconds for which the client tries to finish a call, such as publish(), or to settle a job
         replies: the topic below which replies to requests arrive
         json_default: converts values that JSON cannot represent, such as dates, like `default` of json.dumps()
         worker_name: the name under which operators see this client's workers; HOST:PID by default, and "" sends none
@@ -159,7 +159,7 @@ class AsyncClient:
         retain: makes the message the topic's retained value; an empty body clears that value
         type: the content type
         meta: names and values to store with the message
-        expire: the lifetime of the message, in whole seconds
+        expire: the lifetime of the message, which must be a multiple of one second
         delay: the broker stores the message now, and publishes it after this time
         """
         draft = Draft(topic, body, key=key, acks=acks, retain=retain, type=type, meta=meta, expire=expire, delay=delay)
@@ -262,7 +262,9 @@ class AsyncClient:
     ) -> None:
         """Runs the group's jobs, and extends their leases. A job fails if the handler raises, and otherwise is done.
 
-        Returns after drain(), or close() of the blocking client. A cancelled worker gives its running jobs back.
+        Returns after Client.close() or AsyncClient.drain(). A cancelled worker gives its running jobs back.
+
+        If you give `lease`, `retry` or `attempts`, the worker changes that setting of the whole group when it starts.
 
         concurrency: how many jobs run at once
         topic: creates the group with these filters, unless it exists
@@ -309,6 +311,8 @@ class AsyncClient:
         alarm_after: Duration | None = None,
     ) -> Group:
         """Creates a work group, or changes the given settings of an existing one.
+
+        An existing group keeps its `start`. A different `topic` or `ordered_by` raises "other_topic" or "other_order".
 
         work() explains the settings from `topic` to `ordered_by`.
 
@@ -359,7 +363,7 @@ class AsyncClient:
         """Yields the group's jobs in this state, and then ends. Bodies are cut at 4 KiB.
 
         state: "unfinished" means waiting, leased and retrying together
-        contains: only jobs whose topic or body contains this text
+        contains: only jobs with this text in the topic, the body or a dead letter's reason
         """
         path = path_of(group)
         return self._iterate(lambda session: JobPages(session.brokers, path, state, contains))

@@ -18,7 +18,10 @@ Line: TypeAlias = dict[str, Any]  # a JSON object from the broker
 
 @dataclass(slots=True)
 class Draft:
-    """A message that is to be published. The fields are the arguments of publish()."""
+    """A message that is to be published. The fields are the arguments of publish().
+
+    Pass all fields but `topic` and `body` by name, as in `Draft("orders/new", order, key="17")`.
+    """
 
     topic: str
     body: object
