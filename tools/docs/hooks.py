@@ -15,7 +15,7 @@ import posixpath
 import re
 import shutil
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
@@ -44,11 +44,18 @@ log = logging.getLogger("mkdocs.hooks")
 
 
 @dataclass
+class Paragraph:
+    text: str  # without markup
+    anchor: str = ""  # only a table's row has one
+
+
+@dataclass
 class Section:
     level: int
     title: str
     anchor: str
-    paragraphs: list[str] = field(default_factory=list)  # plain text; a table's row counts as a paragraph
+    parent: str = ""  # the heading above this one, unless that is the page's title
+    paragraphs: list[Paragraph] = field(default_factory=list)  # a table's row counts as a paragraph
 
 
 @dataclass
@@ -78,32 +85,41 @@ def plain_text(inline: Token) -> str:
     return "".join(" " if part.type.endswith("break") else part.content for part in parts)
 
 
-def choose_anchor(title: str, taken: set[str]) -> str:
-    """Follows GitHub's rule, so that one link works in both places."""
-    anchor = first = re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
+def choose_anchor(title: str, taken: set[str], prefix: str = "") -> str:
+    """Follows GitHub's rule, so that one link works in both places. Adds the anchor to those that are taken."""
+    anchor = first = prefix + re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
     count = 0
     while anchor in taken:
         count += 1
         anchor = f"{first}-{count}"
+    taken.add(anchor)
     return anchor
 
 
 def parse_document(path: str) -> Document:
     tokens = parser.parse((ROOT / path).read_text(encoding="utf-8"))
     sections: list[Section] = []
+    anchors: set[str] = set()
     for index, token in enumerate(tokens):
         if token.type == "heading_open":
             title = plain_text(tokens[index + 1])
-            anchor = choose_anchor(title, {section.anchor for section in sections})
+            anchor = choose_anchor(title, anchors)
             token.attrSet("id", anchor)
-            sections.append(Section(int(token.tag[1]), title, anchor))
+            level = int(token.tag[1])
+            parent = next((section.title for section in reversed(sections[1:]) if section.level < level), "")
+            sections.append(Section(level, title, anchor, parent))
         elif not sections:
             continue
+        elif token.type == "tr_open" and tokens[index + 1].type == "td_open":
+            # No heading's anchor has a colon, so a row cannot take an anchor that a heading has on GitHub.
+            anchor = choose_anchor(plain_text(tokens[index + 2]).lstrip("-")[:40], anchors, prefix="row:")
+            token.attrSet("id", anchor)
+            sections[-1].paragraphs.append(Paragraph("", anchor))
         elif token.type in ("paragraph_open", "tr_open", "fence", "code_block"):
-            sections[-1].paragraphs.append(token.content)
+            sections[-1].paragraphs.append(Paragraph(" ".join(token.content.split())))
         elif token.type == "inline" and tokens[index - 1].type != "heading_open":
-            separator = " · " if sections[-1].paragraphs[-1] else ""
-            sections[-1].paragraphs[-1] += separator + plain_text(token)
+            paragraph = sections[-1].paragraphs[-1]
+            paragraph.text += (" · " if paragraph.text else "") + plain_text(token)
     if not sections:
         log.warning(f"{path}: the page has no heading; begin it with a title")
         sections.append(Section(1, path, ""))
@@ -252,7 +268,8 @@ def on_post_build(config: MkDocsConfig) -> None:
             "page": document.sections[0].title,
             "label": labels.get(path, ""),
             "title": section.title,
-            "paragraphs": [" ".join(paragraph.split()) for paragraph in section.paragraphs],
+            "parent": section.parent,
+            "paragraphs": [asdict(paragraph) for paragraph in section.paragraphs],
         }
         for path, document in documents.items()
         if path != INDEX

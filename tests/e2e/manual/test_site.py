@@ -1,36 +1,58 @@
 """The manual as a site: `make docs`."""
 
 import html
-import os
+import json
 import re
 import shutil
 import subprocess
+import time
+from collections.abc import Iterator
 from pathlib import Path
-from urllib.parse import unquote, urlencode
+from urllib.parse import unquote
 
 import pytest
 
-from support.browser import QUIET
-from support.cluster import ROOT, clean_env
+from support.browser_page import Page
+from support.cluster import ROOT, SLOW, clean_env
 from support.documents import documents
 
 pytestmark = pytest.mark.ci
 
-
-def search(site, question, profile):
-    """Returns the addresses that a browser finds from file://, the best first."""
-    as_root = ["--no-sandbox"] if os.geteuid() == 0 else []
-    url = f"{site.as_uri()}/search.html?{urlencode({'q': question})}"
-    command = ["chromium", *QUIET, *as_root, f"--user-data-dir={profile}", "--dump-dom", url]
-    page = subprocess.run(command, env=clean_env(), capture_output=True, text=True, check=True, timeout=300).stdout
-    return re.findall(r'<li><a href="([^"]+)"', page)
+OPTIONS = "docs/reference/OPTIONS.html"
 
 
-def test_the_site_is_complete_and_works_offline(tmp_path):
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    build = tmp_path_factory.mktemp("site")
+    subprocess.run(["make", "-s", "docs", f"BUILD={build}"], cwd=ROOT, env=clean_env(), check=True, timeout=600)
+    return build / "docs"
+
+
+@pytest.fixture(scope="module")
+def tab(site: Path) -> Iterator[Page]:
+    """One tab for all tests, which opens the site from file://."""
+    with Page(f"{site.as_uri()}/index.html") as page:
+        yield page
+
+
+def search_all(tab: Page, site: Path, questions: list[str]) -> list[list[str]]:
+    """Returns the addresses that each question finds, the best first. An open search page keeps its index."""
+    if not tab("return page.url()").startswith(f"{site.as_uri()}/search.html"):
+        tab.go(f"{site.as_uri()}/search.html")
+    script = """(field, questions) => questions.map(question => {
+        field.value = question;
+        field.dispatchEvent(new Event("input"));
+        return [...document.querySelectorAll("#results a")].map(link => link.getAttribute("href"));
+    })"""
+    return tab(f"return page.$eval('input[name=q]', {script}, {json.dumps(questions)})")
+
+
+def search(tab: Page, site: Path, question: str) -> list[str]:
+    return search_all(tab, site, [question])[0]
+
+
+def test_the_site_is_complete_and_works_offline(site: Path, tab: Page) -> None:
     # Broken if the site does not build, lacks a page in its navigation or search, or needs a server or another host.
-    subprocess.run(["make", "-s", "docs", f"BUILD={tmp_path}"], cwd=ROOT, env=clean_env(), check=True, timeout=600)
-    site = tmp_path / "docs"
-
     navigation = (site / "index.html").read_text().split('<nav class="pages"')[1]
     sections = (site / "sections.js").read_text()
     for name in documents():
@@ -44,10 +66,83 @@ def test_the_site_is_complete_and_works_offline(tmp_path):
             assert is_external_link or (page.parent / unquote(html.unescape(address))).is_file(), (page, address)
     assert not re.search(r"url\(|@import", (site / "site.css").read_text())
 
-    short, long = (search(site, f"{word} message size", tmp_path / "profile") for word in ("max", "maximum"))
+    short, long = (search(tab, site, f"{word} message size") for word in ("max", "maximum"))
     assert short[:2] == long[:2]
-    found = search(site, "How do I restore a backup?", tmp_path / "profile")
+    found = search(tab, site, "How do I restore a backup?")
     assert any(url.startswith("docs/operation/BACKUP.html") for url in found[:3]), found
+
+
+def test_an_option_is_found_by_its_flag_variable_or_name(site: Path, tab: Page) -> None:
+    # Broken if a reader who copies an option from a script does not get its row.
+    names = re.findall(r"^\| `(.+?)`", Path(ROOT, "docs/reference/OPTIONS.md").read_text(), re.M)
+    assert len(names) > 50
+    flags = [f"--{name}" for name in names]
+    variables = ["HEARSAY_" + name.upper().replace("-", "_") for name in names]
+    for questions in (flags, variables):
+        first_hits = [found[:1] for found in search_all(tab, site, questions)]
+        assert first_hits == [[f"{OPTIONS}#row:{name}"] for name in names]
+    for question in ("--retention 7d", "HEARSAY_RETENTION=7d", "what does --retention do?"):
+        assert search(tab, site, question)[0] == f"{OPTIONS}#row:retention", question
+    assert f"{OPTIONS}#row:retention" in search(tab, site, "retention")[:2]
+    assert search(tab, site, "cluster").index(f"{OPTIONS}#row:cluster") == 1  # This word is more than an option.
+
+
+def test_results_stay_while_a_word_is_typed(site: Path, tab: Page) -> None:
+    # Broken if an unfinished word finds nothing because it is longer than the word's stem.
+    words = ("idempotent", "authentication", "notification", "compatibility", "retention")
+    beginnings = [word[:length] for word in words for length in range(6, len(word))]
+    assert [typed for typed, found in zip(beginnings, search_all(tab, site, beginnings)) if not found] == []
+
+
+def test_a_version_finds_its_release_notes(site: Path, tab: Page) -> None:
+    # Broken if the digits of a version match other versions, or the notes rank low for being history.
+    versions = re.findall(r"^## (\d\S+)", Path(ROOT, "CHANGELOG.md").read_text(), re.M)
+    upgrade, back = (f"CHANGELOG.html#{words}-" for words in ("upgrading-from", "going-back-to"))
+    assert upgrade + versions[1].replace(".", "") in search(tab, site, f"upgrade to {versions[0]}")[:2]
+    for version in ("0.5.0", "0.3.0"):
+        assert search(tab, site, f"go back to {version}")[0] == back + version.replace(".", "")
+    assert search(tab, site, "go back to v0.4")[0] == back + "040"
+
+
+def test_small_words_and_american_spelling_are_understood(site: Path, tab: Page) -> None:
+    # Broken if a word that usually only phrases a question is ignored where it matters, or if spelling decides.
+    assert search(tab, site, "configure") and search(tab, site, "enable")
+    assert "docs/guides/EVERYDAY.html#log-in" in search(tab, site, "how do I log in")[:2]
+    for american, british in (("license", "licence"), ("behavior", "behaviour"), ("recognizes", "recognises")):
+        assert search(tab, site, american) == search(tab, site, british) != [], american
+
+
+def test_no_question_freezes_the_tab(site: Path, tab: Page) -> None:
+    # Broken if the work grows with the length of a word, or with the number of words.
+    search(tab, site, "")
+    for question in ("qz" * 2500, " ".join(f"qzjvk{number}" for number in range(20000))):
+        start = time.monotonic()
+        search(tab, site, question)
+        assert time.monotonic() - start < (9 if SLOW else 3), question[:20]
+
+
+def test_a_hit_in_a_table_leads_to_its_row(site: Path, tab: Page) -> None:
+    # Broken if the reader has to search a long table again.
+    assert "#row:" in search(tab, site, "connections per broker")[0]
+    search(tab, site, "mqtt-acks")
+    tab.click("#results a")
+    tab(f"await page.waitForURL(/{Path(OPTIONS).name}/)")
+    assert tab.texts("tr:target td")[:1] == ["mqtt-acks"]
+    assert tab.box("header")["height"] <= tab.box("tr:target")["y"] < 200
+    colours = tab("return page.$$eval('tbody tr', rows => rows.map(row => getComputedStyle(row).backgroundColor))")
+    assert len(set(colours)) == 2
+
+
+@pytest.mark.parametrize("width", [375, 1100, 1400])
+def test_a_page_lists_its_sections_at_any_width(site: Path, tab: Page, width: int) -> None:
+    # Broken if a reader has to scroll through a long reference to find a method, or cannot read the search field.
+    tab(f"await page.setViewportSize({{width: {width}, height: 800}})")
+    tab.go(f"{site.as_uri()}/docs/reference/JAVASCRIPT-API.html")
+    assert tab.box("input[name=q]")["width"] >= 160
+    assert tab("return page.evaluate(() => document.documentElement.scrollWidth)") <= width
+    tab.click(":text-is('On this page'):visible")
+    tab.click("a:text-is('Client.publish'):visible")
+    assert tab.text(":target").startswith("Client.publish")
 
 
 def build_page(root, text):
