@@ -5,7 +5,6 @@ import json
 import re
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
@@ -13,7 +12,7 @@ from urllib.parse import unquote
 import pytest
 
 from support.browser_page import Page
-from support.cluster import ROOT, SLOW, clean_env
+from support.cluster import ROOT, clean_env
 from support.documents import documents
 
 pytestmark = pytest.mark.ci
@@ -112,13 +111,11 @@ def test_small_words_and_american_spelling_are_understood(site: Path, tab: Page)
         assert search(tab, site, american) == search(tab, site, british) != [], american
 
 
-def test_no_question_freezes_the_tab(site: Path, tab: Page) -> None:
-    # Broken if the work grows with the length of a word, or with the number of words.
-    search(tab, site, "")
-    for question in ("qz" * 2500, " ".join(f"qzjvk{number}" for number in range(20000))):
-        start = time.monotonic()
-        search(tab, site, question)
-        assert time.monotonic() - start < (9 if SLOW else 3), question[:20]
+def test_only_the_start_of_a_long_question_counts(site: Path, tab: Page) -> None:
+    # Broken if the search reads a pasted text to its end, which freezes the tab.
+    for unknown in ("qz" * 2500, " ".join(f"qzjvk{number}" for number in range(20000))):
+        assert search(tab, site, f"backup {unknown}") != []
+        assert search(tab, site, f"{unknown} backup") == []
 
 
 def test_a_hit_in_a_table_leads_to_its_row(site: Path, tab: Page) -> None:
