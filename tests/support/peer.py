@@ -383,6 +383,7 @@ KINDS = {
     16: ("LIVE", [("count", Uint(4, 1, MESSAGES_MAX)), ("lamport_first", Uint(8, 1, STAMP_MAX)),
                   ("wall", WALL), ("origin", Text(1, 1)), ("messages", Messages())]),
 }
+DATA_FRAMES = {"PUSH", "GAP", "LATEST", "LIVE", "RECORDS", "COMPLETE", "GIVE", "GROUP", "PART"}
 NUMBER = {name: number for number, (name, _) in KINDS.items()}
 
 
@@ -702,14 +703,15 @@ class Peer:
             h["stream"] == stream and h["head"] >= head for h in f["heads"]))
 
     def until_closed(self, timeout=10.0):
-        """The reason of the REFUSE that was the last frame before the end, or None."""
-        end, last = time.monotonic() + timeout, None
+        """The reason of the REFUSE before the end, or None.  Only data frames that it has overtaken may follow it."""
+        end, refusal = time.monotonic() + timeout, None
         while True:
             f = self.read(end - time.monotonic())
             if f is None:
-                return last["reason"] if last is not None and last.name == "REFUSE" else None
-            assert last is None or last.name != "REFUSE", f"{f} behind a REFUSE"
-            last = f
+                return None if refusal is None else refusal["reason"]
+            assert refusal is None or f.name in DATA_FRAMES, f"{f} behind a REFUSE"
+            if f.name == "REFUSE":
+                refusal = f
 
 
 def parts(batch, size=16 << 10):

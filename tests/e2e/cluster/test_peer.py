@@ -1059,6 +1059,18 @@ def one_mutant(rand, good):
                 return data, MALFORMED
 
 
+def test_a_refusal_may_overtake_batches(broker):
+    # Broken if a peer does not learn why its link ends while batches wait for it.
+    for _ in range(400):
+        broker.publish("large", "x" * 10000)
+    with Peer(broker, ADDR, 1).up() as link:
+        link.send(pull({}, 1 << 30))
+        link.expect("PUSH")
+        link.send(raw("PULL", b"\xff" * 20))
+        wait_for(lambda: "refused" in broker.stderr(), 20, "the refusal")
+        assert link.until_closed() == MALFORMED
+
+
 @pytest.mark.ci
 def test_random_mutations(house):
     # Broken if any bytes end the broker, leak, or change what is stored; or if the broker and
