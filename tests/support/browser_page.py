@@ -10,6 +10,7 @@ import subprocess
 
 from support import levels, npm
 from support.cluster import SLOW, clean_env
+from support.speed import HUNG_S
 
 PHONE = {"viewport": {"width": 360, "height": 740}, "hasTouch": True, "isMobile": True}
 
@@ -32,6 +33,7 @@ class Page:
         self.process = browser()
         self._ask(options)
         self(f"context.setDefaultTimeout({60000 if SLOW else 20000})")
+        self(f"context.setDefaultNavigationTimeout({HUNG_S * 1000})")  # A page may compute for seconds while it loads.
         self(f"await page.goto({json.dumps(url)})")
 
     def _ask(self, what):

@@ -19,13 +19,16 @@ class Terminal:
                                         env=clean_env(env), start_new_session=True)
         os.close(far)
 
-    def wait(self, text, timeout=10):
+    def wait(self, text, timeout=HUNG_S):
         """Until it has printed that; returns what stood before it, and forgets both."""
         def printed():
             if select.select([self.near], [], [], 0)[0]:
                 self.seen += os.read(self.near, 4096).decode().replace("\r\n", "\n")
             return text in self.seen
-        wait_for(printed, timeout, f"{text!r}; it printed {self.seen!r}")
+        try:
+            wait_for(printed, timeout, repr(text))
+        except AssertionError as failure:
+            raise AssertionError(f"{failure}; the command printed {self.seen!r}") from None
         before, self.seen = self.seen.split(text, 1)
         return before
 
