@@ -39,18 +39,20 @@ def wait_group(*brokers, name="g"):
 
 
 class Workers:
-    """Some at each broker, which finish what they get until `wanted` bodies are done."""
+    """Some at each broker, which finish what they get until `wanted` bodies are done.
+
+    They give up after 40 s without finishing any of these bodies, so a slow machine may take longer in all."""
 
     def __init__(self, brokers, wanted, each=2):
         self.got, self.wanted, self.lock = [], set(wanted), threading.Lock()
         self.taken = []  # in the order of handing out; a job's successor may overtake it in `got`
+        self.progressed_at = time.monotonic()
         self.threads = [threading.Thread(target=self.run, args=(b,)) for b in brokers * each]
         for thread in self.threads:
             thread.start()
 
     def run(self, broker):
-        end = time.monotonic() + 40
-        while self.wanted and time.monotonic() < end:
+        while self.wanted and time.monotonic() < self.progressed_at + 40:
             try:
                 messages = take(broker, limit=5, wait=1)
                 self.taken.extend([m["body"] for m in messages])
@@ -61,7 +63,9 @@ class Workers:
             with self.lock:
                 for m in messages:
                     self.got.append(m["body"])
-                    self.wanted.discard(m["body"])
+                    if m["body"] in self.wanted:
+                        self.wanted.remove(m["body"])
+                        self.progressed_at = time.monotonic()
 
     def join(self):
         for thread in self.threads:
