@@ -15,6 +15,7 @@ from support.certificates import make_cert
 from support.client_packages import environment
 from support.cluster import ROOT, free_ports, wait_for
 from support.reader import Reader
+from support.speed import HUNG_S
 
 TOPIC = "%24socket.io/default"
 
@@ -27,7 +28,7 @@ class Node:
 
     def __call__(self, script):
         print(json.dumps(script), file=self.process.stdin, flush=True)
-        assert select.select([self.process.stdout], [], [], 60)[0], f"this does not end: {script}"
+        assert select.select([self.process.stdout], [], [], HUNG_S)[0], f"this does not end: {script}"
         line = self.process.stdout.readline()
         assert line, f"the process has ended during: {script}"
         answer = json.loads(line)

@@ -47,7 +47,9 @@ async function serveAll(count, options = () => ({})) {
 
 /** Connects a socket that collects the first argument of each event "e" in `got`, and never reconnects by itself. */
 async function connect({port}, {nsp = "/", ...auth} = {}) {
-  const manager = new Manager(`http://127.0.0.1:${port}`, {transports: ["websocket"], reconnection: false});
+  // Hundreds of sockets share this process with their servers, so a busy machine would exceed the default timeout.
+  const options = {transports: ["websocket"], reconnection: false, timeout: false};
+  const manager = new Manager(`http://127.0.0.1:${port}`, options);
   const socket = Object.assign(manager.socket(nsp, {auth}), {got: []});
   socket.on("e", value => socket.got.push(value));
   socket.on("ask", (value, reply) => reply([auth.name, value]));
@@ -66,7 +68,7 @@ async function drop(socket, io) {
 async function reconnect(socket, {port}) {
   socket.io.uri = `http://127.0.0.1:${port}`;
   socket.io.opts.port = port;
-  await new Promise(resolve => socket.once("connect", resolve).connect());
+  await new Promise((resolve, reject) => socket.once("connect", resolve).once("connect_error", reject).connect());
   return socket.recovered;
 }
 
