@@ -41,7 +41,7 @@ def wait_group(*brokers, name="g"):
 class Workers:
     """Some at each broker, which finish what they get until `wanted` bodies are done.
 
-    They give up after 40 s without finishing any of these bodies, so a slow machine may take longer in all."""
+    The workers give up after 40 s without progress. Their total time has no limit, since a machine may be slow."""
 
     def __init__(self, brokers, wanted, each=2):
         self.got, self.wanted, self.lock = [], set(wanted), threading.Lock()
