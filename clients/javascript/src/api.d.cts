@@ -86,9 +86,9 @@ export interface Message {
   readonly meta: Record<string, string>;
   /** The message was published as its topic's retained value. */
   readonly retain: boolean;
-  /** The message is retained, but one that came earlier remains the topic's value. */
+  /** The message was published with `retain`, but it lost to an earlier one, which stays the topic's value. */
   readonly outranked: boolean;
-  /** The message has arrived after one that may depend on it. */
+  /** The message has arrived out of order, because of a crash or a lost message. */
   readonly late: boolean;
   /** How many messages of live topics the broker has dropped before this one. */
   readonly lost: number;
@@ -183,8 +183,9 @@ export interface FollowOptions extends Abortable {
   /** Without this function, a gap ends the iteration with an error. */
   onGap?: (gap: Gap) => unknown;
   /**
-   * Gets the cursor when it has moved without a message, and you have handled all earlier messages. Save it like a
-   * message's cursor: on a quiet topic, an older one would end in a gap once retention has passed it.
+   * Gets a new cursor when the log has advanced without a matching message, and you have handled all earlier ones.
+   * Save it like a message's cursor, or your saved cursor may become older than the retention, and resuming then
+   * reports a gap.
    */
   onProgress?: (cursor: string) => unknown;
 }
@@ -204,7 +205,7 @@ export interface Update {
 }
 
 export interface GroupOptions extends Abortable {
-  /** Creates the group with these filters, unless it exists. */
+  /** The filters with which the group is created. An existing group must have the same ones. */
   topic?: string | string[];
   /** Where a new group begins: "latest" by default, "earliest", this long ago, or at this time. */
   start?: Duration | Date;
@@ -214,7 +215,7 @@ export interface GroupOptions extends Abortable {
   retry?: Duration;
   /** How many attempts a job gets before it becomes a dead letter. */
   attempts?: number;
-  /** Keeps jobs in order if their topics share this many levels. */
+  /** Keeps jobs in order if their topics are equal in this many leading levels. */
   orderedBy?: number;
   /** The most jobs that all workers together hold; 1000 by default. */
   inFlight?: number;
@@ -242,7 +243,7 @@ export interface Group {
   inFlight: number;
   /** The most jobs that one connection may hold; 0 means no limit. */
   perWorker: number;
-  /** Jobs stay in order if their topics share this many levels; 0 means unordered. */
+  /** Jobs stay in order if their topics are equal in this many leading levels; 0 means unordered. */
   orderedBy: number;
   /** The unfinished jobs: the sum of `waiting`, `leased` and `retrying`. */
   backlog: number;
@@ -297,7 +298,10 @@ export class Client {
   publishBatch(drafts: Iterable<Draft>, options?: Abortable): Promise<Receipt[]>;
   /** Cancels a delayed message by the id of its receipt. Rejects with "not_found" or "too_late" if it is not waiting. */
   cancelDelayed(id: string, options?: Abortable): Promise<void>;
-  /** Yields each message once, whichever brokers fail. By default, it begins when the iteration reaches a broker. */
+  /**
+   * Yields each message once, whichever brokers fail.
+   * By default, it yields only messages that arrive after your loop has started and has connected to a broker.
+   */
   follow(filter: string | string[], options?: FollowOptions): AsyncGenerator<Message, void>;
   /** Yields stored messages, by default all of them, and then ends. With `last`, it reports no gaps. */
   read(filter: string | string[], options?: ReadOptions): AsyncGenerator<Message, void>;

@@ -194,15 +194,17 @@ class AsyncClient:
         on_gap: Callable[[Gap], object] | None = None,
         on_progress: Callable[[str], object] | None = None,
     ) -> AsyncGenerator[Message, None]:
-        """Yields each message once, whichever brokers fail. By default, it begins when the iteration reaches a broker.
+        """Yields each message once, whichever brokers fail.
+
+        By default, it yields only messages that arrive after your loop has started and has connected to a broker.
 
         filter: one or more topic filters, in which + matches one level, and a final # all remaining ones
         cursor: the cursor of a message, or "earliest"; overrides `since` and `last`
         since: begin this long ago, or at this time
         last: begin with this many stored messages
         on_gap: is told of messages that are gone; without this function, a gap raises an error
-        on_progress: gets the cursor when it moves without a message; save it like a message's cursor, because on a
-            quiet topic an older one ends in a gap once retention has passed it
+        on_progress: gets a new cursor when the log has advanced, but no message matched; save it like a message's
+            cursor, or your saved cursor may become older than the retention, and resuming then reports a gap
         """
         self._check_callback(on_gaps := on_gap or refuse_gap, "on_gap")
         if on_progress:
@@ -267,12 +269,12 @@ class AsyncClient:
         If you give `lease`, `retry` or `attempts`, the worker changes that setting of the whole group when it starts.
 
         concurrency: how many jobs run at once
-        topic: creates the group with these filters, unless it exists
+        topic: the filters with which the group is created; an existing group must have the same ones
         start: where a new group begins: "latest" by default, "earliest", or this long ago
         lease: the time after which the jobs of a lost worker run again
         retry: the delay before the second attempt
         attempts: how many attempts a job gets before it becomes a dead letter
-        ordered_by: keeps jobs in order if their topics share this many levels
+        ordered_by: keeps jobs in order if their topics are equal in this many leading levels
         job_timeout: seconds after which a job fails
         stop_timeout: seconds after a stop at which running jobs go back without costing an attempt
         """

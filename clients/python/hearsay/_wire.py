@@ -41,7 +41,7 @@ class Receipt:
 
     id: str | None  # None if the message was delivered without being stored
     copies: int  # how many brokers have the message on disk
-    cursor: str  # follow() and read() continue after this message if you pass them this cursor
+    cursor: str  # if it is set, pass it to follow() or read() to continue after this message
     causal: bool  # False if the broker lacked this client's previous message, so that the two may be out of order
     duplicate: bool  # the broker knew the key, and has stored nothing new
     due: datetime | None = None  # when a delayed message will be published
@@ -59,12 +59,12 @@ class Message:
     encoding: str | None = None  # how the body is compressed, if the publisher has said so
     meta: dict[str, str] = field(default_factory=dict)  # the names and values that were published with the message
     retain: bool = False  # the message was published as its topic's retained value
-    outranked: bool = False  # the message is retained, but one that came earlier remains the topic's value
-    late: bool = False  # the message has arrived after one that may depend on it
+    outranked: bool = False  # published with `retain`, but it lost to an earlier message, which stays the value
+    late: bool = False  # the message has arrived out of order, because of a crash or a lost message
     lost: int = 0  # how many messages of live topics the broker has dropped before this one
     key_hash: str | None = None  # equal for both copies of a publish that was repeated across a partition
     sender: str | None = None  # the publisher's login, if the topic has `sender = yes`
-    cursor: str | None = None  # set by follow(), which continues after this message if you pass it this cursor
+    cursor: str | None = None  # if it is set, pass it to follow() or read() to continue after this message
 
     @property
     def text(self) -> str:
@@ -170,7 +170,7 @@ class Group:
     attempts: int  # how many attempts a job gets before it becomes a dead letter
     in_flight: int  # the most jobs that may be leased at once
     per_worker: int  # the most jobs that may be leased to one connection; 0 means no limit
-    ordered_by: int  # jobs stay in order if their topics share this many levels; 0 means unordered
+    ordered_by: int  # jobs stay in order if their topics are equal in this many leading levels; 0 means unordered
     alarm_dead: bool  # new dead letters raise the broker's alarm
     alarm_after: timedelta | None  # a job that has waited this long raises the broker's alarm
     backlog: int | None  # unfinished jobs: the sum of `waiting`, `leased` and `retrying`

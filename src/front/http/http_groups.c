@@ -86,10 +86,10 @@ static const struct http_param rows[] = {
         HTTP_PARAM("alarm_dead", TEXT, "with 1, dead letters raise an alarm", .schema = "0..1"),
     [GROUP_ALARM_AFTER] =
         HTTP_PARAM("alarm_after", TEXT, "raise an alarm when a message has waited this long"),
-    [GROUP_ORDERED_BY] = HTTP_PARAM(
-        "ordered_by", TEXT,
-        "keep messages in order if their topics share this many levels; it cannot change",
-        .schema = "integer"),
+    [GROUP_ORDERED_BY] = HTTP_PARAM("ordered_by", TEXT,
+                                    "keep messages in order if their topics are equal in this many "
+                                    "leading levels; it cannot change",
+                                    .schema = "integer"),
     [GROUP_LIMIT] =
         HTTP_PARAM("limit", TEXT, "the most messages; 1 by default", .schema = "integer"),
     [GROUP_WAIT] =
@@ -105,10 +105,11 @@ static const struct http_param rows[] = {
     [GROUP_REASON] = HTTP_PARAM("reason", RAW, "why it failed; a dead letter keeps 500 bytes"),
     [GROUP_FINAL] =
         HTTP_PARAM("final", TEXT, "1 makes the messages dead letters at once", .schema = "0..1"),
-    [GROUP_GRACE] =
-        HTTP_PARAM("grace", TEXT, "with hold, how long the leases outlast the connection"),
+    [GROUP_GRACE] = HTTP_PARAM(
+        "grace", TEXT, "with `hold`, how long the leases last after the connection has closed"),
     [GROUP_OWN_ADDRESS] = HTTP_PARAM("own_address", TEXT,
-                                     "the worker's IP:PORT; a connection from there gets no grace"),
+                                     "the worker's IP:PORT; if the connection comes from there, no "
+                                     "proxy is in between, and `grace` is ignored"),
     [GROUP_WORKER] = HTTP_PARAM("worker", RAW, "the name under which operators see this worker"),
     [ID] = HTTP_PARAM("id", TEXT, "the ids of the messages, separated by commas", .is_list = true),
     [LEASES] =

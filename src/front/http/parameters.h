@@ -60,7 +60,7 @@ struct http_param {
             .help = __VA_ARGS__                                                                    \
     }
 #define HTTP_PARAM_EARLY                                                                           \
-    HTTP_PARAM("early", FLAG, "do not wait for deferred messages to reach the disk")
+    HTTP_PARAM("early", FLAG, "include messages with QoS 0 or acks=0 that are not on disk yet")
 #define HTTP_FROM_HELP "the value of `next` in the previous answer"
 #define HTTP_BAD_ESCAPE "a % in a parameter must be followed by two hex digits"
 

@@ -261,10 +261,10 @@ http_series_import(struct conn *c, struct http_conn *h, const struct http_ask *a
 
 enum { IMPORT, LAST };
 static const struct http_param import_rows[] = {
-    [IMPORT] = HTTP_PARAM(
-        "import", TEXT,
-        "record the page under this id, which ends in -1; an empty page begins that import"),
-    [LAST] = HTTP_PARAM("last", TEXT, "the import is finished with this page", .schema = "0..1"),
+    [IMPORT] = HTTP_PARAM("import", TEXT,
+                          "the id of the import to which this page belongs, such as "
+                          "00c0ffee00c0ffee-1; an empty page begins that import"),
+    [LAST]   = HTTP_PARAM("last", TEXT, "the import is finished with this page", .schema = "0..1"),
 };
 const struct http_params http_readings_import_params = {HTTP_ROWS(import_rows)};
 

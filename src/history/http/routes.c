@@ -151,7 +151,8 @@ static const struct api_operation operations[] = {
 static const struct api_field point[] = {
     {"time", "time", "the start of the step"},
     {"min", "number|null",
-     "the lowest value; null in a step without a reading, which needs the parameter with"},
+     "the lowest value, or null in a step without a reading; only a request that has `with` lists "
+     "such steps"},
     {"mean", "number|null", ""},
     {"max", "number|null", ""},
     {"last", "number|null", "the value with the latest time"},
@@ -242,13 +243,14 @@ static const struct api_field imported[] = {
 };
 
 static const struct api_field imported_readings[] = {
-    {"rows", "integer", "the rows of the hours that have got readings"},
+    {"rows", "integer", "the rows of statistics for the hours that have received readings"},
     {"changed", "integer", "the rows that are new, or have other figures now"},
-    {"bare", "integer", "the rows that stay, because they sum up more readings than are stored"},
+    {"bare", "integer",
+     "the rows that stay unchanged, because some of their individual readings are gone"},
     {"refused", "integer", "the points that their time, a rule or a limit has kept out"},
     {"excluded?", "integer", "the refused points that have lost a value to a rule or a limit"},
     {"kept_since_ms?", "integer", "earlier points are too old; present if some were refused"},
-    {"keeps_texts", "boolean", "false if the broker lacks the option readings"},
+    {"keeps_texts", "boolean", "false unless the broker's option `readings` is set"},
     {"ids", "string[]", "deleting these messages undoes the request"},
     {"import?", "string", "the id for the further pages; deleting it undoes all of them"},
     {"undoable?", "boolean", "false if the page has replaced rows that had no readings left"},
