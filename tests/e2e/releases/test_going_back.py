@@ -114,13 +114,21 @@ def test_the_status_reports_the_part_that_is_gone(cluster: Cluster) -> None:
     """Broken if a loss goes unnoticed because the later writes are still in the log."""
     [broker] = cluster.make(1, start=False)
     run(broker, RELEASE_0_5)
+    commit(broker)
+    broker.stop()
+    statistics = pathlib.Path(broker.data, "statistics.db")
+    without_points = statistics.read_bytes()
+    broker.start()
     noise = random.Random(1)
     for second in range(60):
         write(broker, "".join(f'big,k={k} t="{noise.randbytes(30000).hex()}" {OLD + second}\n' for k in range(4)))
     broker.kill()
+    # The broker commits its statistics every five minutes by the clock.  The test undoes a commit during the writes.
+    for file in statistics.parent.glob("statistics.db-*"):
+        file.unlink()
+    statistics.write_bytes(without_points)
     run(broker, RELEASE_0_4, "--retention-bytes", "4M")
-    # A slow run lets 0.5.0 count the first writes, so retention has to remove more than those.
-    wait_for(lambda: len(broker.sqlite(WRITES)) < 40, 60, "retention")
+    wait_for(lambda: len(broker.sqlite(WRITES)) < 60, 60, "retention")
     broker.stop()
     left = len(broker.sqlite(WRITES))
     run(broker, None)
