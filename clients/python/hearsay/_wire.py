@@ -41,7 +41,7 @@ class Receipt:
 
     id: str | None  # None if the message was delivered without being stored
     copies: int  # how many brokers have the message on disk
-    cursor: str  # if it is set, pass it to follow() or read() to continue after this message
+    cursor: str  # follow() and read() continue after this message if you pass them this cursor
     causal: bool  # False if the broker lacked this client's previous message, so that the two may be out of order
     duplicate: bool  # the broker knew the key, and has stored nothing new
     due: datetime | None = None  # when a delayed message will be published
