@@ -12,6 +12,7 @@ from support.cluster import BIN, Broker, Cluster, hearsay, wait_for
 from support.line_protocol import OLD, select, write
 from support.mixed_cluster import BRIEF, RELEASE_0_4
 from support.releases import build
+from support.speed import HUNG_S
 
 pytestmark = pytest.mark.ci
 
@@ -121,9 +122,10 @@ def test_the_status_reports_the_part_that_is_gone(cluster: Cluster) -> None:
     broker.start()
     noise = random.Random(1)
     for second in range(60):
-        write(broker, "".join(f'big,k={k} t="{noise.randbytes(30000).hex()}" {OLD + second}\n' for k in range(4)))
+        lines = "".join(f'big,k={k} t="{noise.randbytes(30000).hex()}" {OLD + second}\n' for k in range(4))
+        assert broker.http("POST", "/write?db=home&precision=s", lines.encode(), timeout=HUNG_S).status == 204
     broker.kill()
-    # The broker commits its statistics every five minutes by the clock.  The test undoes a commit during the writes.
+    # The broker may have committed its statistics meanwhile, by the clock or for a full buffer.  This undoes that.
     for file in statistics.parent.glob("statistics.db-*"):
         file.unlink()
     statistics.write_bytes(without_points)
